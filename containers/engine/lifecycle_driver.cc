@@ -1,11 +1,14 @@
 #include "containers/engine/lifecycle_driver.h"
 
+#include <algorithm>
 #include <future>
+#include <optional>
 #include <vector>
 
 #include "base/runtime/log.h"
 #include "containers/containerd/task_calls.h"
 #include "containers/endpoints/container_leases.h"
+#include "containers/engine/shared_namespaces.h"
 #include "containers/host/docker_socket.h"
 #include "containers/host/host_files.h"
 #include "containers/host/host_shutdown.h"
@@ -150,6 +153,21 @@ void LifecycleDriver::drive_later(const ContainerPtr& of) {
   if (!crew_.post([this, of] { drive(of); })) drive(of);
 }
 
+void LifecycleDriver::review_sharers(const ContainerPtr& of) {
+  for (const ContainerPtr& sharer : sharers_around(table_, of)) {
+    crew_.post([this, sharer] {
+      const std::optional<lifecycle::OwnersRun> owners = observe_owners(table_, sharer);
+      if (!owners) return;
+      if (owners->outdated_run) {
+        const std::lock_guard lock(table_.mutex());
+        log::info("containers", "the owner of a container's namespace has restarted id={} name={}",
+                  sharer->id(), sharer->spec().name());
+      }
+      post(sharer, *owners);
+    });
+  }
+}
+
 void LifecycleDriver::carry_out(const ContainerPtr& of, const lifecycle::Step& step) {
   lifecycle::StepDone done;
   done.status = execute(of, step, done);
@@ -159,6 +177,7 @@ void LifecycleDriver::carry_out(const ContainerPtr& of, const lifecycle::Step& s
 
 void LifecycleDriver::carry_out(const ContainerPtr& of, const lifecycle::Publish& change) {
   executors_.records.publish(of, change);
+  if (std::ranges::count(change.events, lifecycle::Event::kUnpause) != 0) review_sharers(of);
 }
 
 void LifecycleDriver::carry_out(const ContainerPtr& of, const lifecycle::Watch& watch) {
@@ -169,6 +188,7 @@ void LifecycleDriver::carry_out(const ContainerPtr& of, const lifecycle::Watch& 
   watch_exit(containerd_, crew_, of->id(), "", [this, of, run = watch.run](int32_t code) {
     if (feed(of, lifecycle::Exited{run, code})) drive(of);
   });
+  review_sharers(of);
 }
 
 void LifecycleDriver::carry_out(const ContainerPtr& of, const lifecycle::Probe& probe) {

@@ -59,6 +59,7 @@ class LifecycleDriver {
   void on_timer(const ContainerPtr& of, Instant deadline);
   void drive(const ContainerPtr& of, lifecycle::ClientId until = lifecycle::kNoClient);
   void drive_later(const ContainerPtr& of);
+  void review_sharers(const ContainerPtr& of);
 
   void carry_out(const ContainerPtr& of, const lifecycle::Step& step);
   void carry_out(const ContainerPtr& of, const lifecycle::Publish& change);

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <optional>
 #include <string_view>
 
 #include "base/runtime/log.h"
@@ -75,6 +76,11 @@ lifecycle::Settings lifecycle_settings_of(const Container& container) {
 }
 
 lifecycle::State lifecycle_state_of(const containers::ContainerStatus& status) {
+  std::optional<lifecycle::PendingRestart> pending;
+  if (status.has_pending_restart()) {
+    pending = lifecycle::PendingRestart{status.pending_restart().signal(),
+                                        Duration(status.pending_restart().timeout())};
+  }
   return {.phase = enumerator_of<lifecycle::Phase>(kStoredPhases, status.state()),
           .paused = status.paused(),
           .pid = status.pid(),
@@ -86,7 +92,8 @@ lifecycle::State lifecycle_state_of(const containers::ContainerStatus& status) {
           .stopped = status.stopped(),
           .oom_killed = status.oom_killed(),
           .health = enumerator_of<lifecycle::Health>(kStoredHealths, status.health()),
-          .failing_streak = status.failing_streak()};
+          .failing_streak = status.failing_streak(),
+          .pending_restart = pending};
 }
 
 void write_lifecycle_state(const lifecycle::State& state, containers::ContainerStatus& status) {
@@ -102,6 +109,10 @@ void write_lifecycle_state(const lifecycle::State& state, containers::ContainerS
   status.set_oom_killed(state.oom_killed);
   status.set_health(kStoredHealths.at(static_cast<size_t>(state.health)));
   status.set_failing_streak(state.failing_streak);
+  status.clear_pending_restart();
+  if (!state.pending_restart) return;
+  status.mutable_pending_restart()->set_signal(state.pending_restart->signal);
+  status.mutable_pending_restart()->set_timeout(state.pending_restart->timeout.count());
 }
 
 void RecordStore::publish(const ContainerPtr& of, const lifecycle::Publish& change) {

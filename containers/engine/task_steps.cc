@@ -5,8 +5,11 @@
 #include <thread>
 
 #include "base/runtime/log.h"
+#include "base/types/error_reason.h"
+#include "base/types/format.h"
 #include "containers/containerd/task_calls.h"
 #include "containers/containerd/timestamps.h"
+#include "containers/engine/shared_namespaces.h"
 #include "containers/host/docker_socket.h"
 #include "containers/host/host_files.h"
 #include "containers/host/host_shutdown.h"
@@ -37,7 +40,24 @@ Status TaskSteps::prepare(const ContainerPtr& of) {
   SHOAL_TRY(writers_.admit(of));
   if (SHOAL_TRY(links_.update_variables(of))) SHOAL_TRY(records_.save(of));
   SHOAL_TRY(host_.prepare_start(of));
+  SHOAL_TRY(check_owners(of));
   return use_space(of);
+}
+
+// Just after a boot, an owner's record still has its old PID, which may be another process's now.
+Status TaskSteps::check_owners(const ContainerPtr& of) {
+  for (const SharedNamespace& each : shared_namespaces_of(of->spec())) {
+    const ContainerPtr owner = SHOAL_TRY(table_.running(each.owner));
+    std::unique_lock lock(table_.mutex());
+    const uint32_t pid = owner->record.status().pid();
+    const std::string name = owner->spec().name();
+    lock.unlock();
+    const lifecycle::Task task = SHOAL_TRY(inspect(owner));
+    if (task.is_live() && task.pid == pid) continue;
+    return conflict(format("container {0} is not running: start it with `shoal start {0}`", name))
+        .because(ErrorReason::kContainerNotRunning);
+  }
+  return ok_status();
 }
 
 // A namespace that is not its own is known only now, and the host's devices may be others by now.

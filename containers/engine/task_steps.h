@@ -41,6 +41,7 @@ class TaskSteps {
   void release(const ContainerPtr& of, bool start_failed);
 
  private:
+  Status check_owners(const ContainerPtr& of);
   Status use_space(const ContainerPtr& of);
 
   const RuntimePlaces& places_;

@@ -1,5 +1,6 @@
 #include "containers/lifecycle/adoption.h"
 
+#include <algorithm>
 #include <utility>
 
 namespace shoal::worker::lifecycle {
@@ -17,6 +18,11 @@ Adoption plan_adoption(const Settings& settings, State stored, const Task& task,
     return {unsaved ? Action::kWatchUnsaved : Action::kWatch, state};
   }
   state.paused = false;
+  // A reboot would have ended the new run too, so the restart policy decides.
+  if (state.pending_restart && std::max(state.started_at, state.finished_at) < booted_at) {
+    state.pending_restart.reset();
+    state.stopped = false;
+  }
   const bool has_exit = task.status == Task::Status::kStopped;
   if (has_exit && task.exited_at > state.finished_at) {
     if (!state.is_active()) {
@@ -25,6 +31,7 @@ Adoption plan_adoption(const Settings& settings, State stored, const Task& task,
       state.stopped = false;
       state.restarts = 0;
     }
+    if (state.pid != task.pid) state.pending_restart.reset();
     state.phase = Phase::kRunning;
     state.pid = task.pid;
     return {Action::kFinishRun, state, task.exit_code};
@@ -40,7 +47,7 @@ Adoption plan_adoption(const Settings& settings, State stored, const Task& task,
     return {decided ? Action::kRestart : Action::kFinishRun, state, state.exit_code};
   }
   const bool rebooted = state.started_at != WallTime() && state.finished_at < booted_at;
-  if (rebooted && starts_with_host(settings.restart, state.stopped)) {
+  if (state.pending_restart || (rebooted && starts_with_host(settings.restart, state.stopped))) {
     state.phase = Phase::kRestarting;
     state.stopped = false;
     state.restarts = 0;

@@ -17,7 +17,7 @@ struct Adoption {
     kWatch,         // It runs, as its record says.
     kWatchUnsaved,  // It runs, but its record lacks the start and the endpoints.
     kFinishRun,     // It exited with `exit_code` while no daemon ran.
-    kRestart,       // Its restart policy starts it.
+    kRestart,       // Its restart policy or a pending restart starts it.
     kDeleteTask,    // A start or the cleanup after an exit was interrupted.
     kRemove,        // auto_remove applies.
   };

@@ -3,7 +3,6 @@
 #include <algorithm>
 #include <utility>
 
-#include "base/types/error_reason.h"
 #include "containers/lifecycle/adoption.h"
 #include "containers/lifecycle/rules.h"
 
@@ -63,6 +62,8 @@ void Core::handle(const Input& input) {
   } else if (std::holds_alternative<ReviewNetworks>(input)) {
     leases_.request_review();
     if (state_.is_active()) tend_leases(finished);
+  } else if (const auto* owners = std::get_if<OwnersRun>(&input)) {
+    follow_owners(*owners);
   } else if (watching_ && std::get<OutOfMemory>(input).run == state_.run) {
     note_oom();
     save(finished);
@@ -118,6 +119,7 @@ void Core::on(ClientId client, const Adopt& adopt) {
 void Core::on(ClientId client, const Start& start) {
   if (doomed_) return reply(client, marked_for_removal("started"));
   const Status allowed = check_start(settings_, state_, start.lacks_files, at_.host_stopping);
+  if (!allowed && !state_.is_active()) set_pending_restart(std::nullopt);
   if (!allowed || state_.is_running()) return reply(client, allowed);
   last_delay_ = {};
   state_.restarts = 0;
@@ -127,8 +129,10 @@ void Core::on(ClientId client, const Start& start) {
 void Core::on(ClientId client, const Stop& stop) {
   restart_event_due_ = stop.restarting;
   if (!state_.is_active()) {
+    if (!stop.restarting) set_pending_restart(std::nullopt);
     leases_.hold_for_restart(stop.restarting, at_.now);
-    return tend_leases([=, this](const StepDone&) { reply(client, ok_status()); });
+    const Then answer = [=, this](const StepDone&) { reply(client, ok_status()); };
+    return tend_leases([=, this](const StepDone&) { save(answer); });
   }
   halt(
       {.client = client, .announces = !stop.silent, .restarts = stop.restarting, .escalates = true},
@@ -191,6 +195,7 @@ void Core::on_deadline() {
     Stopper stopper = waiters_.take_overdue();
     if (!std::exchange(stopper.escalates, false)) {
       restart_event_due_ = false;
+      if (stopper.restarts) set_pending_restart(std::nullopt);
       return reply(stopper.client, survived_kill(settings_));
     }
     send_signal(kSigKill, true, [this, stopper](const StepDone&) mutable {
@@ -198,14 +203,13 @@ void Core::on_deadline() {
       waiters_.add(stopper);
     });
   } else if (restart_at_ <= at_.now) {
-    // The record says "restarting", so the container starts after the boot.
-    restart_at_ = at_.host_stopping ? at_.now + kShutdownPoll : Instant::max();
-    if (!at_.host_stopping) launch(kNoClient);
+    restart_now();
   } else if (health_.next_deadline() <= at_.now) {
     emit(health_.launch());
   } else {
     repair_at_ = Instant::max();
-    state_.settled ? repair(finished) : inspect(kNoClient, finished);
+    if (!state_.settled) return inspect(kNoClient, finished);
+    must_stop_for_restart() ? stop_for_restart() : repair(finished);
   }
 }
 
@@ -249,37 +253,12 @@ void Core::start_task(ClientId client, uint32_t pid) {
   });
 }
 
-void Core::fail_start(ClientId client, const StepDone& failure) {
-  run({Kind::kAbortStart}, [=, this](const StepDone&) {
-    state_.error = failure.status.error().message;
-    restart_event_due_ = false;
-    // Docker gives up here. Shoal does not, because a manager, a port or a directory may come back.
-    const bool restarts = state_.phase == Phase::kRestarting;
-    const bool refused = failure.status.error().reason == ErrorReason::kSecondWriter;
-    const bool goes_on = restarts && !refused && starts_with_host(settings_.restart, false);
-    if (restarts && refused) state_.finished_at = at_.wall;  // See halt().
-    if (!goes_on) {
-      state_.exit_code = exit_code_of_failure(failure.status.error());
-      if (state_.phase != Phase::kCreated) state_.phase = Phase::kExited;
-      restart_at_ = Instant::max();
-      doomed_ = settings_.auto_remove;
-    } else if (restart_at_ == Instant::max()) {
-      schedule_restart(std::clamp(last_delay_ * 2, kFirstRestartDelay, kLongestRestartDelay));
-    }
-    outbox_.change.notify = unsaved_ = true;
-    conclude(!goes_on, [=, this](const StepDone&) { reply(client, failure.status); });
-  });
-}
-
-void Core::schedule_restart(Duration delay) {
-  state_.phase = Phase::kRestarting;
-  ++state_.restarts;
-  last_delay_ = delay;
-  restart_at_ = at_.now + delay;
-}
-
 // Ends the run or cancels the restart. Without a timeout, the reply does not wait for the exit.
 void Core::halt(Stopper stopper, uint32_t signal, std::optional<Duration> timeout) {
+  // A task is started by its service, which has its secrets.
+  const bool starts_again = stopper.restarts && timeout && !settings_.is_task;
+  set_pending_restart(starts_again ? std::optional(PendingRestart{signal, *timeout})
+                                   : std::nullopt);
   if (!state_.is_running()) {
     const bool cancels = state_.is_active();
     if (cancels) {
@@ -297,11 +276,11 @@ void Core::halt(Stopper stopper, uint32_t signal, std::optional<Duration> timeou
   // If this daemon is killed now, the next one must not apply the restart policy.
   if (settings_.restart.condition != RestartCondition::kNo) unsaved_ = true;
   save([=, this](const StepDone&) {
-    send_signal(signal, false, [=, this, stopper = stopper](const StepDone& sent) mutable {
+    send_signal(signal, false, [=, this](const StepDone& sent) {
       if (!sent.status) restart_event_due_ = false;
+      if (!sent.status) set_pending_restart(std::nullopt);
       if (!sent.status || !timeout) return reply(stopper.client, sent.status);
-      stopper.deadline = at_.now + *timeout;
-      waiters_.add(stopper);
+      await_exit(stopper, *timeout);
     });
   });
 }
@@ -374,7 +353,8 @@ void Core::note_exit(int32_t exit_code) {
       restart_delay(settings_.restart, {exit_code, state_.stopped, state_.restarts,
                                         state_.finished_at - state_.started_at, last_delay_});
   if (delay) schedule_restart(*delay);
-  doomed_ = settings_.auto_remove && !delay && !waiters_.any(&Stopper::restarts);
+  const bool starts_again = delay || state_.pending_restart || waiters_.any(&Stopper::restarts);
+  doomed_ = settings_.auto_remove && !starts_again;
   outbox_.change.events.push_back(Event::kDie);
   if (waiters_.any(&Stopper::announces)) outbox_.change.events.push_back(Event::kStop);
 }
@@ -385,6 +365,9 @@ void Core::conclude(bool exited, const Then& then) {
   const Then answer = [=, this](const StepDone& removal) {
     doomed_ = doomed_ && is_transient(removal.status);
     save([=, this](const StepDone&) {
+      if (state_.pending_restart && !state_.is_active()) {
+        restart_at_ = waiters_.any(&Stopper::restarts) ? at_.now + kClientStartTime : at_.now;
+      }
       for (Reply& each : waiters_.take_replies(state_, {exited, gone_, doomed_, removal.status})) {
         emit(std::move(each));
       }
@@ -392,7 +375,7 @@ void Core::conclude(bool exited, const Then& then) {
     });
   };
   const bool removes = doomed_ || waiters_.any(&Stopper::removes);
-  leases_.hold_for_restart(restart_event_due_ && !removes, at_.now);
+  leases_.hold_for_restart((restart_event_due_ || state_.pending_restart) && !removes, at_.now);
   tend_leases([=, this](const StepDone&) {
     if (!removes) return answer({});
     if (!created_) return erase(answer);

@@ -13,6 +13,7 @@
 //     start    prepare, create task, attach, start task, reply, save
 //     exit     delete task, detach, release, end the leases, then remove or save, reply
 //     stop     save, signal, and SIGKILL after the timeout; the exit brings the reply
+//     restart  stop, then start; the core finishes it if the client or the daemon has left
 //     remove   delete task, detach, remove snapshot, delete record, forget, reply
 //
 // The daemon may die between any two effects, and adoption.h continues from what is left. Cleanup
@@ -39,6 +40,8 @@ class Core {
   static constexpr Backoff kRepairBackoff{std::chrono::seconds(1), std::chrono::seconds(4)};
   // A restart that a shutdown of the host holds back is considered again this often.
   static constexpr Duration kShutdownPoll = std::chrono::seconds(1);
+  // The client of a `restart` has this long to ask for the start, whose result it wants to know.
+  static constexpr Duration kClientStartTime = std::chrono::seconds(5);
 
   explicit Core(Settings settings = {}) : settings_(std::move(settings)) {}
   Core(const Core&) = delete;
@@ -74,8 +77,18 @@ class Core {
   void launch(ClientId client);
   void create_task(ClientId client, bool replaces_leftover);
   void start_task(ClientId client, uint32_t pid);
-  void fail_start(ClientId client, const StepDone& failure);
+
+  // These are in core_restart.cc.
   void schedule_restart(Duration delay);
+  void fail_start(ClientId client, const StepDone& failure);
+  void restart_now();
+  void follow_owners(const OwnersRun& owners);
+  void set_pending_restart(std::optional<PendingRestart> restart);
+  void stop_for_restart();
+  void await_exit(Stopper stopper, Duration timeout);
+  bool must_stop_for_restart() const {
+    return state_.pending_restart && state_.is_running() && !waiters_.has_stoppers();
+  }
 
   void halt(Stopper stopper, uint32_t signal, std::optional<Duration> timeout);
   void send_signal(uint32_t signal, bool all, const Then& then);
@@ -93,7 +106,7 @@ class Core {
   void resume(const Task& task, ClientId adopter, const Then& then);
   bool needs_repair() const {
     return !state_.settled || unsaved_ || task_remains_ || doomed_ || lacks_endpoints_ ||
-           leases_.pending(state_);
+           leases_.pending(state_) || must_stop_for_restart();
   }
   void repair(const Then& then);
   void tend_leases(const Then& then);

@@ -369,19 +369,79 @@ TEST(LifecycleCore, OnlyTheLastExitReleasesTheLeases) {
   EXPECT_EQ(bench.forget().exit(0).log, "delete detach release [die] unlease save");
 }
 
-TEST(LifecycleCore, ARestartKeepsTheLeasesUnlessItsClientVanishes) {
+TEST(LifecycleCore, ARestartKeepsTheLeasesAndIsFinishedIfItsClientVanishes) {
   Bench bench({});
-  run_with_leases(bench).ask(Stop{.restarting = true}).exit(0).after(20s).ask(Start{});
-  bench.ask(Stop{.restarting = true}).exit(0).after(LeaseDuties::kRestartHold - 1s);
+  run_with_leases(bench).ask(Stop{.restarting = true}).exit(0).after(1s).ask(Start{});
+  bench.ask(Stop{.restarting = true}).exit(0).after(Core::kClientStartTime - 1s);
   EXPECT_EQ(bench.log.find("unlease"), std::string::npos) << bench.log;
-  EXPECT_EQ(bench.forget().after(5s).log, "unlease");
+  EXPECT_EQ(bench.forget().after(1s).log, "prepare task attach run [start] [restart] save");
   EXPECT_EQ(bench.forget().after(1h).log, "");
+}
+
+TEST(LifecycleCore, ATaskIsNotStartedWithoutAClient) {
+  Bench bench({.is_task = true});
+  EXPECT_EQ(bench.run().ask(Stop{.restarting = true}).exit(0).forget().after(1h).log, "");
+}
+
+TEST(LifecycleCore, TheNextDaemonFinishesARestart) {
+  Bench first({.auto_remove = true});
+  const State signaled = first.run().ask(Stop{kQuit, 60s, true}).state;
+  EXPECT_EQ(first.log, "save [kill] signal3 save");
+  const Task live{Task::Status::kRunning, 7};
+
+  Bench second({.auto_remove = true});
+  EXPECT_EQ(second.ask(Adopt{signaled, live}).after(1s).after(59s).log, "(ok)");
+  EXPECT_EQ(second.forget().after(1s).exit(0).log,
+            "[kill] signal9 delete detach release [die] [stop] save "
+            "prepare task attach run [start] [restart] save");
+
+  State unsignaled = signaled;
+  unsignaled.pending_restart = PendingRestart{kQuit, 60s};
+  EXPECT_EQ(Bench({}).ask(Adopt{unsignaled, live}).after(1s).log, "(ok) [kill] signal3 save");
+  EXPECT_EQ(Bench({}).ask(Adopt{signaled, Task()}).state.phase, Phase::kRunning);
+  EXPECT_EQ(Bench({}).ask(Adopt{first.exit(0).state, Task()}).after(1s).state.phase,
+            Phase::kRunning);
+}
+
+TEST(LifecycleCore, AfterARebootThePolicyDecidesAboutAnUnfinishedRestart) {
+  Bench first({});
+  const Adopt rebooted{first.run().ask(Stop{.restarting = true}).state, Task(), first.at.wall + 1h};
+  EXPECT_EQ(Bench({}).ask(rebooted).after(1h).state.phase, Phase::kExited);
+  Bench unless({.restart = {RestartCondition::kUnlessStopped}});
+  EXPECT_EQ(unless.ask(rebooted).after(1s).state.phase, Phase::kRunning);
+}
+
+TEST(LifecycleCore, AContainerFollowsTheOwnerOfItsNamespace) {
+  Bench bench({.auto_remove = true});
+  EXPECT_EQ(run_with_leases(bench).feed(OwnersRun{}).log, "");
+  const OwnersRun restarted{bench.state.run};
+  EXPECT_EQ(bench.feed(restarted).exit(0).feed(restarted).log,
+            "save [kill] signal15 save delete detach release [die] [stop] save "
+            "prepare task attach run [start] [restart] save");
+}
+
+TEST(LifecycleCore, AClientsStopOrPauseComesBeforeTheOwner) {
+  Bench bench({});
+  EXPECT_EQ(bench.run().ask(Pause{}).forget().feed(OwnersRun{1}).log, "");
+  EXPECT_EQ(bench.ask(Unpause{}).ask(Stop{}).forget().feed(OwnersRun{1}).log, "");
+  bench.exit(0).ask(Start{}).feed(OwnersRun{2}).ask(Stop{}).exit(0);
+  EXPECT_EQ(bench.after(1h).state.phase, Phase::kExited);
+}
+
+TEST(LifecycleCore, ARestartWaitsForTheOwnerWithoutUsingARetry) {
+  const Error absent = conflict("stopped").because(ErrorReason::kContainerNotRunning);
+  Bench bench({.restart = {RestartCondition::kOnFailure, 1}});
+  bench.run().exit(1);
+  for (int i = 0; i < 3; ++i) bench.fail(Step::Kind::kPrepare, absent).after(1min);
+  EXPECT_EQ(bench.state.phase, Phase::kRestarting);
+  EXPECT_EQ(bench.feed(OwnersRun{}).state.phase, Phase::kRunning);
+  EXPECT_EQ(bench.state.restarts, 1);
 }
 
 TEST(LifecycleCore, AStopBetweenTheHalvesOfARestartReleasesTheLeases) {
   Bench bench({});
   run_with_leases(bench).ask(Stop{.restarting = true}).exit(0).forget().ask(Stop{});
-  EXPECT_EQ(bench.log, "unlease (ok)");
+  EXPECT_EQ(bench.after(1h).log, "unlease save (ok)");
 }
 
 TEST(LifecycleCore, AFailedReleaseIsRepeated) {

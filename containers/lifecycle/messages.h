@@ -31,7 +31,7 @@ struct Start {
 struct Stop {
   uint32_t signal = kSigTerm;
   std::optional<Duration> timeout;
-  bool restarting = false;  // The client starts it again, so auto_remove does not apply.
+  bool restarting = false;  // It starts again, so auto_remove does not apply.
   bool silent = false;      // There is no event "stop".
 };
 struct Kill {
@@ -89,6 +89,10 @@ struct OutOfMemory {
 };
 // One of its endpoints may have been lost, suspended or given back.
 struct ReviewNetworks {};
+// All containers whose namespaces it shares are running.
+struct OwnersRun {
+  std::optional<uint64_t> outdated_run;  // This run is in a namespace of an owner's earlier run.
+};
 
 struct ProbeResult {
   WallTime started_at;
@@ -111,7 +115,7 @@ struct StepDone {
 };
 
 using Input = std::variant<Request, HangUp, Reconfigure, Exited, OutOfMemory, Probed,
-                           ReviewNetworks, StepDone>;
+                           ReviewNetworks, OwnersRun, StepDone>;
 
 // Blocking work. At most one step is in progress.
 struct Step {

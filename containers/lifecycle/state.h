@@ -44,6 +44,14 @@ struct Settings {
 enum class Phase : uint8_t { kCreated, kRunning, kRestarting, kExited };
 enum class Health : uint8_t { kNone, kStarting, kHealthy, kUnhealthy };
 
+// A restart that has begun. It is saved, so that it is finished without its client or its daemon.
+struct PendingRestart {
+  uint32_t signal = 0;  // It is 0 once the signal has been sent.
+  Duration timeout{};
+
+  friend bool operator==(const PendingRestart&, const PendingRestart&) = default;
+};
+
 struct State {
   Phase phase = Phase::kCreated;
   bool paused = false;  // A paused container is still running, as in Docker.
@@ -57,6 +65,7 @@ struct State {
   bool oom_killed = false;
   Health health = Health::kNone;
   uint32_t failing_streak = 0;
+  std::optional<PendingRestart> pending_restart{};
 
   // The fields below are not saved.
   uint64_t run = 0;     // It counts the starts. An input about another run is ignored.

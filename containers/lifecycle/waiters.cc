@@ -42,6 +42,7 @@ std::vector<Reply> Waiters::take_replies(const State& state, const Outcome& outc
     }
   }
   for (const Stopper& stopper : std::exchange(stoppers_, {})) {
+    if (stopper.client == kNoClient) continue;
     replies.push_back(
         {stopper.client, stopper.removes ? outcome.removal : ok_status(), state.exit_code});
   }

@@ -10,7 +10,7 @@
 
 namespace shoal::worker::lifecycle {
 
-// A client that ends the current run.
+// A client that ends the current run. It is kNoClient if the core restarts the container itself.
 struct Stopper {
   ClientId client = kNoClient;
   bool announces = false;       // The exit is followed by the event "stop".
@@ -34,6 +34,7 @@ class Waiters {
   void add(const Stopper& stopper) { stoppers_.push_back(stopper); }
   void hang_up(ClientId client);
 
+  bool has_stoppers() const { return !stoppers_.empty(); }
   bool any(bool Stopper::* wish) const;
   // Whether the removal includes the anonymous volumes. It is absent if no client has said.
   std::optional<bool> volumes() const;

@@ -192,7 +192,7 @@ class Agents(DockerTest):
 
     def test_containers_share_ipc_and_shm(self):
         owner = self.idle("owner", "--ipc", "shareable", "--shm-size", "8m")
-        self.idle("guest", "--ipc", "container:owner", "--read-only")
+        self.idle("guest", "--ipc", "container:owner", "--read-only", "--stop-signal", "KILL")
         self.assertEqual(self.inspect("guest")["HostConfig"]["IpcMode"], f"container:{owner}")
         look = "readlink /proc/self/ns/ipc; cat /dev/shm/frame; stat -fc %b /dev/shm"
         self.inside("guest", "echo one >/dev/shm/frame")
@@ -204,8 +204,9 @@ class Agents(DockerTest):
         self.docker("stop", "-t", "0", "owner")
         self.assertEqual(self.inside("guest", look), seen)
         self.refused("is not running", "--ipc", "container:owner")
+        old = self.inspect("guest")["State"]["Pid"]
         self.docker("start", "owner")
-        self.docker("restart", "-t", "0", "guest")
+        wait_until(lambda: self.inspect("guest")["State"]["Pid"] not in (0, old), "guest follows")
         self.inside("owner", "echo two >/dev/shm/frame")
         self.assertEqual(self.inside("guest", look), self.inside("owner", look))
         self.idle("closed")

@@ -25,7 +25,14 @@ void Observer::requested(const Request& request, Moment at) {
     stop_requested_ = true;
   }
   const auto* stop = std::get_if<Stop>(&request.command);
-  if (stop != nullptr && stop->restarting) restart_requested_ = true;
+  if (stop == nullptr || !stop->restarting) return;
+  restart_requested_ = true;
+  last_restart_ = request.client;
+}
+
+void Observer::owner_restarted(ClientId last_client) {
+  stop_requested_ = restart_requested_ = stops_itself_ = true;
+  last_restart_ = last_client;
 }
 
 void Observer::hung_up(ClientId client) {
@@ -39,11 +46,11 @@ void Observer::step_begins(const Step& step, Moment at) {
   require(!gone_, "a step follows the removal");
   if (step.kind == kPrepare) {
     require(!state_.is_running(), "a running container is started again");
-    if (step.client == kNoClient) return check_restart(at);
+    if (step.client == kNoClient) {
+      return state_.pending_restart ? check_pending_restart(at) : check_restart(at);
+    }
     require(!std::exchange(pending_.at(step.client).launched, true), "a request starts it twice");
-    stop_promised_ = has_run_ = false;
-    restarts_ = 0;
-    delay_ = {};
+    begin_account();
   }
   require(step.kind != kReleaseLeases || !state_.is_active(),
           "an active container loses its leases");
@@ -57,6 +64,21 @@ void Observer::step_begins(const Step& step, Moment at) {
                 std::ranges::any_of(pending_, removes),
             "it is removed although no client asked");
   }
+}
+
+void Observer::begin_account() {
+  stop_promised_ = has_run_ = false;
+  restarts_ = 0;
+  delay_ = {};
+}
+
+void Observer::check_pending_restart(Moment at) {
+  require(restart_requested_ && !settings_.is_task, "it restarts although nobody asked");
+  require(last_restart_ >= last_stop_,
+          "a restart starts a container that a client has stopped since");
+  require(!at.host_stopping, "it restarts while the host shuts down");
+  restart_due_.reset();
+  begin_account();
 }
 
 void Observer::check_restart(Moment at) {
@@ -80,7 +102,8 @@ void Observer::check_signal(const Step& step, Moment at) const {
     const Instant timeout = request.since + stop->timeout.value_or(settings_.stop_timeout);
     return step.signal == stop->signal || (step.signal == kSigKill && at.now >= timeout);
   };
-  require(std::ranges::any_of(pending_, asks), "it gets a signal that no client asked for");
+  require(stops_itself_ || std::ranges::any_of(pending_, asks),
+          "it gets a signal that no client asked for");
 }
 
 void Observer::step_ends(const Step& step, const StepDone& done, Moment at) {
@@ -122,6 +145,7 @@ void Observer::published(const Publish& change, Moment at) {
 // Docker's restart manager, written once more.
 void Observer::note_exit(Moment at) {
   require(!host_.task.is_live(), "it is reported as exited while its process runs");
+  stops_itself_ = false;
   const RestartPolicy& policy = settings_.restart;
   const bool lasted = state_.finished_at - state_.started_at >= std::chrono::seconds(10);
   delay_ = lasted || delay_ == Duration::zero()
@@ -159,6 +183,8 @@ void Observer::replied(const Reply& reply) {
   pending_.erase(found);
   if (!reply.status) return;
   if (is_stop(command)) stop_promised_ = true;
+  const auto* stop = std::get_if<Stop>(&command);
+  if (stop != nullptr && !stop->restarting) last_stop_ = std::max(last_stop_, reply.client);
   const auto* kill = std::get_if<Kill>(&command);
   if (is_one_of<Stop>(command) || (kill != nullptr && kill->signal == kSigKill)) {
     require(!state_.is_active(), "a stop returns while the container is active");
@@ -200,7 +226,9 @@ void Observer::daemon_died(bool rebooted) {
     rebooted = true;
   }
   const bool was_stopped = host_.record && host_.record->stopped;
-  if (save_failed_ ||
+  stops_itself_ = host_.record && host_.record->pending_restart;
+  if (save_failed_) last_stop_ = kNoClient;
+  if (save_failed_ || stops_itself_ ||
       (rebooted && (settings_.restart.condition == RestartCondition::kAlways || !was_stopped))) {
     stop_promised_ = false;
   }
@@ -225,6 +253,7 @@ void Observer::check_at_rest() const {
   require(state_.paused == (host_.task.status == Task::Status::kPaused), "its pause is wrong");
   if (!host_.record || !host_.has_snapshot) return;  // A client's removal has failed halfway.
   require(state_.phase != Phase::kRestarting, "a restart never happens");
+  require(!state_.pending_restart, "a restart is never finished");
   require(host_.record->phase == state_.phase && host_.record->pid == state_.pid,
           "its record is out of date");
   if (state_.is_running()) {

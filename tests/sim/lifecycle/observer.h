@@ -26,6 +26,7 @@ class Observer {
   void probe_begins();
   void probe_ends(uint64_t run);
   void replied(const Reply& reply);
+  void owner_restarted(ClientId last_client);
   void host_resumed(Moment at);
   void policy_changed();
   void daemon_died(bool rebooted);
@@ -46,6 +47,8 @@ class Observer {
   };
 
   void check_restart(Moment at);
+  void check_pending_restart(Moment at);
+  void begin_account();
   void check_signal(const Step& step, Moment at) const;
   void check_released() const;
   void note_exit(Moment at);
@@ -61,6 +64,9 @@ class Observer {
   bool stop_requested_ = false;  // at any time
   bool stop_promised_ = false;   // A stop has succeeded, and no client has started it since.
   bool restart_requested_ = false;
+  ClientId last_restart_ = kNoClient;  // the last request at or before which a restart was wanted
+  ClientId last_stop_ = kNoClient;     // the last one that stopped it for good
+  bool stops_itself_ = false;          // The core may signal this run without a client.
   bool removal_refused_ = false;
   bool save_failed_ = false;
   bool policy_changed_ = false;

@@ -148,7 +148,8 @@ class Simulation {
     if (choice < 74) return request(ChangeNetworks{});
     if (choice < 76) return request(Remove{percent(50), percent(50)});
     if (choice < 88) return request(Wait{static_cast<Wait::Until>(rng_.below(4))});
-    if (choice < 90) return request(Settle{});
+    if (choice < 89) return request(Settle{});
+    if (choice < 90) return restart_owner();
     if (choice < 91) return feed(ReviewNetworks{});
     if (choice < 92) return feed(OutOfMemory{observer_.state().run});
     if (choice < 94) return change_policy();
@@ -161,6 +162,12 @@ class Simulation {
     if (percent(50)) stop.timeout = seconds(rng_.below(8));
     request(stop);
     if (stop.restarting) restarters_.push_back(last_client_);
+  }
+
+  void restart_owner() {
+    note("the owner of its namespace restarts");
+    observer_.owner_restarted(last_client_);
+    feed(OwnersRun{observer_.state().run});
   }
 
   // `update` waits for the operation in progress, and saves the record by itself.
