@@ -133,6 +133,7 @@ worker::ContainerNetworks Attachments::for_containers() {
           if (spec.driver == "overlay" && parts_.worker != nullptr && parts_.worker->cluster()) {
             out.node_id = parts_.worker->cluster()->node.id.str();
           }
+          out.ingress = spec.ingress;
           done(std::move(out));
         });
       },

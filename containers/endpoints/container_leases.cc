@@ -5,6 +5,7 @@
 #include "base/types/error_reason.h"
 #include "containers/endpoints/container_attachments.h"
 #include "containers/table/container.h"
+#include "model/container/driver_options.h"
 #include "model/wire/common_wire.h"
 
 namespace shoal::worker {
@@ -77,6 +78,7 @@ LeaseVerdict judge(containers::Lease& lease, const LeaseReport& report, bool run
                    bool is_task) {
   using enum LeaseReport::State;
   lease.set_held(report.held);
+  if (!report.ifname.empty()) lease.set_ifname(report.ifname);
   if (report.generation) lease.set_generation(*report.generation);
   if (report.state == kAttached || (report.state == kDetached && !running)) {
     lease.clear_problem();
@@ -141,6 +143,21 @@ std::optional<LeaseClaim> claim_of(const containers::Container& record, const st
   return claim;
 }
 
+std::string earlier_ifname(const containers::Container& record, const std::string& network,
+                           const common::EndpointSpec& spec) {
+  const auto chosen_by = [](const common::EndpointSpec& each) {
+    const auto option = each.driver_options().find(std::string(manager::kIfnameOption));
+    return option == each.driver_options().end() ? std::string() : option->second;
+  };
+  const containers::Lease* const lease = find_lease(record, network);
+  // An endpoint without an interface of its own reports the loopback.
+  if (lease == nullptr || lease->ifname() == "lo" || !chosen_by(spec).empty()) return "";
+  for (const containers::Attachment& other : record.spec().networks()) {
+    if (chosen_by(other.spec()) == lease->ifname()) return "";
+  }
+  return lease->ifname();
+}
+
 Result<common::Endpoint> note_attach(containers::Container& record, const std::string& network,
                                      const Result<Attached>& attached) {
   auto& leases = *record.mutable_status()->mutable_leases();
@@ -163,6 +180,7 @@ Result<common::Endpoint> note_attach(containers::Container& record, const std::s
   const int64_t confirmed_at = resumed ? lease.confirmed_at() : endpoint.created_at();
   lease = lease_of(endpoint, true);
   lease.set_confirmed_at(confirmed_at);
+  lease.set_ifname(attached->ifname);
   if (attached->generation || endpoint.node_id().empty()) {
     lease.set_generation(attached->generation.value_or(0));
   }

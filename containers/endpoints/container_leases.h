@@ -26,6 +26,10 @@ bool has_leases(const containers::Container& record);
 bool stays_off(const containers::Container& record, const std::string& network);
 std::optional<LeaseClaim> claim_of(const containers::Container& record, const std::string& network,
                                    bool automatic);
+// Returns the name that the interface had last. It is empty if there was none, or if an option
+// takes precedence. `spec` has the settings of this attach.
+std::string earlier_ifname(const containers::Container& record, const std::string& network,
+                           const common::EndpointSpec& spec);
 // Returns the endpoint to list in the record. If the container stays off the network, that is the
 // one that it lost.
 Result<common::Endpoint> note_attach(containers::Container& record, const std::string& network,

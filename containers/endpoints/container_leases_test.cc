@@ -45,6 +45,20 @@ TEST_F(LeaseRecordTest, AnUpgradedContainerHoldsItsLeasesUntilItStops) {
   EXPECT_TRUE(claim_of(record_, "a", false).value_or(LeaseClaim()).last.has_value());
 }
 
+TEST_F(LeaseRecordTest, AnInterfaceKeepsItsNameUnlessAnOptionTakesPrecedence) {
+  EXPECT_EQ(earlier_ifname(record_, "a", {}), "");
+  note_report(record_, 0, {.state = kAttached, .held = true, .ifname = "eth2"});
+  end_leases(record_);
+  EXPECT_EQ(earlier_ifname(record_, "a", {}), "eth2");
+  common::EndpointSpec& other = *record_.mutable_spec()->mutable_networks(1)->mutable_spec();
+  auto& option = (*other.mutable_driver_options())["com.docker.network.endpoint.ifname"];
+  option = "lan0";
+  EXPECT_EQ(earlier_ifname(record_, "a", {}), "eth2");
+  EXPECT_EQ(earlier_ifname(record_, "a", other), "");
+  option = "eth2";
+  EXPECT_EQ(earlier_ifname(record_, "a", {}), "");
+}
+
 TEST_F(LeaseRecordTest, ASuspendedNetworkIsNotListedUntilItReturns) {
   EXPECT_EQ(report(kSuspended), LeaseVerdict::kSettled);
   const containers::Container shown = as_connected(record_);

@@ -164,11 +164,16 @@ void ContainerEndpoints::note_networks(const ContainerPtr& of) {
   google::protobuf::Map<std::string, containers::NetworkInfo> all;
   for (const std::string& reference : references) {
     const Result<FoundNetwork> found = networks_.find_network(reference);
-    if (!found) continue;
+    if (!found) {
+      const auto& known = of->record.status().networks();
+      if (known.contains(reference)) all[reference] = known.at(reference);
+      continue;
+    }
     containers::NetworkInfo& info = all[reference];
     info.set_id(found->id);
     info.set_name(found->name);
     info.set_driver(found->driver);
+    info.set_ingress(found->ingress);
     info.mutable_gateways()->Assign(found->gateways.begin(), found->gateways.end());
   }
   const std::lock_guard lock(table_.mutex());
@@ -183,8 +188,18 @@ Result<control::AttachResponse> ContainerEndpoints::attach(
     *response.mutable_endpoint() = of->record.status().leases().at(network).endpoint();
     return response;
   }
-  const Result<Attached> attached =
-      networks_.lease(std::move(request), claim_of(of->record, network, automatic), deadline);
+  const auto lease_as = [&](const std::string& ifname) {
+    request.set_ifname(ifname);
+    return networks_.lease(request, claim_of(of->record, network, automatic), deadline);
+  };
+  const std::string chosen = request.ifname();
+  const std::string earlier = earlier_ifname(of->record, network, request.spec());
+  const bool keeps_name = chosen.empty() && !earlier.empty();
+  Result<Attached> attached = lease_as(keeps_name ? earlier : chosen);
+  // Another interface may have taken the name while the container was off this network.
+  if (keeps_name && !attached && attached.error().code == ErrorClass::kAlreadyExists) {
+    attached = lease_as("");
+  }
   const std::lock_guard lock(table_.mutex());
   *response.mutable_endpoint() = SHOAL_TRY(note_attach(of->record, network, attached));
   if (attached) {
@@ -262,6 +277,7 @@ Status ContainerEndpoints::release_leases(const ContainerPtr& of) {
 }
 
 Status ContainerEndpoints::review(const ContainerPtr& of) {
+  if (of->is_task()) note_networks(of);  // A record of 0.6.0 does not mark the ingress network.
   const containers::Container before = of->record;
   const Attachments all = attachments_of(before.spec());
   bool waits = false;

@@ -51,6 +51,7 @@ struct LeaseReport {
   bool can_attach = false;  // An attach would not have to wait.
   std::optional<uint64_t> generation{};
   WallTime confirmed_at{};
+  std::string ifname{};  // It is empty unless the endpoint is in a namespace.
 };
 
 struct Attached {

@@ -35,6 +35,7 @@ struct FoundNetwork {
   std::string driver{};
   std::map<std::string, std::string> options{};
   std::string node_id{};  // For an overlay, this is the host's ID in the overlay's cluster.
+  bool ingress = false;
 };
 
 // How a container gets onto networks, as the daemon does it for any workload. Answered on any

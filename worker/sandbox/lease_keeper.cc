@@ -169,6 +169,7 @@ LeaseReport LeaseKeeper::report(const manager::Endpoint& endpoint, bool hold) {
   if (const SandboxEndpoint* const own = sandboxes_.find_attached(endpoint.id)) {
     if (hold) this->hold(own->record, own->allocated_at);
     out.state = own->suspended ? kSuspended : kAttached;
+    out.ifname = own->record.ifname;
   }
   if (const auto entry = entries_.find(endpoint.id); entry != entries_.end()) {
     out.state = entry->second.loss.value_or(out.state);
