@@ -90,6 +90,8 @@ std::vector<JoinedNetwork> joined_networks(const containers::Container& containe
     JoinedNetwork& network = add(attachment.network());
     network.spec = &attachment.spec();
     if (i < status.endpoints_size()) network.endpoint = &status.endpoints(i);
+    // Only the routing mesh can use an address there.
+    if (network.info->ingress()) out.pop_back();
   }
   return out;
 }

@@ -1,5 +1,7 @@
 #include "api/view/released_container.h"
 
+#include <algorithm>
+
 #include "api/view/container_documents.h"
 #include "model/settings/container_json.h"
 
@@ -8,38 +10,23 @@ namespace {
 
 constexpr uint32_t kShownStopSeconds = 10;
 
-Value endpoint_settings(const common::EndpointSpec& spec) {
-  return Value::object({{"Aliases", list_value(spec.aliases())},
-                        {"IPAMConfig", ipam_config_value(spec)},
-                        {"Links", list_value(spec.names().links())},
-                        {"MacAddress", spec.mac()},
-                        {"DriverOpts", map_value(spec.driver_options())},
-                        {"GwPriority", spec.gateway_priority()}});
-}
-
-Value networks_of(const containers::Container& container) {
-  Value out = Value::object({});
-  const auto& endpoints = container.status().endpoints();
-  for (int i = 0; i < container.spec().networks_size(); ++i) {
-    const containers::Attachment& network = container.spec().networks(i);
-    Value one = endpoint_settings(network.spec());
-    if (i < endpoints.size()) {
-      const common::Endpoint& endpoint = endpoints.Get(i);
-      one.set("NetworkID", endpoint.network_id());
-      one.set("EndpointID", endpoint.id());
-      for (const std::string& address : endpoint.addresses()) {
-        const bool v6 = address.find(':') != address.npos;
-        const std::string ip = address.substr(0, address.find('/'));
-        one.set(v6 ? "GlobalIPv6Address" : "IPAddress", ip);
-      }
-      one.set("MacAddress", endpoint.mac());
-    }
+// Docker writes null for the settings that are empty.
+Value released_networks(Value networks, const containers::Container& container) {
+  Value::Object& members = *networks.mutable_object();
+  for (const containers::Attachment& network : container.spec().networks()) {
     // A task's container refers to its networks by ID.
     const auto info = container.status().networks().find(network.network());
     const bool named = info != container.status().networks().end() && !info->second.name().empty();
-    out.set(named ? info->second.name() : network.network(), std::move(one));
+    const std::string& name = named ? info->second.name() : network.network();
+    const auto shown = std::ranges::find(members, name, &Value::Object::value_type::first);
+    if (shown == members.end()) continue;
+    const common::EndpointSpec& spec = network.spec();
+    shown->second = reshaped(shown->second, {{"Aliases", list_value(spec.aliases())},
+                                             {"IPAMConfig", ipam_config_value(spec)},
+                                             {"Links", list_value(spec.names().links())},
+                                             {"DriverOpts", map_value(spec.driver_options())}});
   }
-  return out;
+  return networks;
 }
 
 // Docker omits some empty members, or writes them as null.
@@ -96,8 +83,9 @@ Value container_document(const containers::InspectResponse& inspected) {
        {"Mounts", mounts},
        {"Config", released_config(*docker.find("Config"), container)},
        {"HostConfig", released_host_config(*docker.find("HostConfig"), container.spec())},
-       {"NetworkSettings",
-        Value::object({{"Ports", ports}, {"Networks", networks_of(container)}})}});
+       {"NetworkSettings.Ports", ports},
+       {"NetworkSettings.Networks",
+        released_networks(*docker.find("NetworkSettings")->find("Networks"), container)}});
 }
 
 }  // namespace shoal::cli

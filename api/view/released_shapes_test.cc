@@ -109,6 +109,28 @@ TEST(ReleasedShapes, AContainersNetworksAreKeyedByName) {
   EXPECT_NE(json_at(shoal, {"NetworkSettings", "Networks", "unresolved"}), "absent");
 }
 
+TEST(ReleasedShapes, AContainerHasDockersAddressFieldsAndNoIngressNetwork) {
+  containers::InspectResponse response;
+  containers::Container& container = *response.mutable_container();
+  auto& known = *container.mutable_status()->mutable_networks();
+  container.mutable_spec()->add_networks()->set_network("bridge");
+  container.mutable_status()->add_endpoints()->add_addresses("172.17.0.2/16");
+  known["bridge"].add_gateways("172.17.0.1");
+  container.mutable_spec()->add_networks()->set_network("mesh");
+  container.mutable_status()->add_endpoints()->add_addresses("10.255.192.4/18");
+  known["mesh"].set_ingress(true);
+  const Value shoal = container_document(response);
+  const auto field = [&shoal](const char* key) {
+    return json_at(shoal, {"NetworkSettings", "Networks", "bridge", key});
+  };
+  EXPECT_EQ(field("Gateway"), R"("172.17.0.1")");
+  EXPECT_EQ(field("IPPrefixLen"), "16");
+  EXPECT_EQ(field("GlobalIPv6Address"), R"("")");
+  EXPECT_EQ(field("Aliases"), "[]");
+  EXPECT_EQ(json_at(shoal, {"NetworkSettings", "IPAddress"}), R"("172.17.0.2")");
+  EXPECT_EQ(json_at(shoal, {"NetworkSettings", "Networks", "mesh"}), "absent");
+}
+
 TEST(ReleasedShapes, InfoHasShoalsVersionAndTheClusterIdOnAWorker) {
   resources::SystemDescription system;
   system.mutable_status()->set_version("0.3.0");

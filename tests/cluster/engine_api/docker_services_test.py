@@ -247,6 +247,7 @@ class Services(SlotsTest):
         self.assertEqual(status["PortStatus"]["Ports"], [{
             "Protocol": "tcp", "TargetPort": 80, "PublishMode": "host", "PublishedPort":
             int(container["NetworkSettings"]["Ports"]["80/tcp"][0]["HostPort"])}])
+        self.assertNotIn("ingress", container["NetworkSettings"]["Networks"])
         ingress = self.api("GET", "/networks/ingress")
         [vip] = self.inspect("far")["Endpoint"]["VirtualIPs"]
         self.assertEqual(vip["NetworkID"], ingress["Id"])
