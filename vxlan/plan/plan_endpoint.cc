@@ -306,7 +306,23 @@ class EndpointPlanner {
       change.inet6.reset();
     }
     if (!change.empty()) add(Place::kEndpoint, std::move(change));
-    if (configured) configure_inside();
+    if (!configured) return;
+    configure_inside();
+    if (has_withdrawn_ipv6()) {
+      add(Place::kEndpoint,
+          SetLink{.name = inside_.name, .index = old_inside_->index, .inet6 = inside_.inet6});
+    }
+  }
+
+  // dockerd 28 adds the IPv6 address before Shoal can learn that the container has disabled IPv6.
+  bool has_withdrawn_ipv6() const {
+    return inside_.inet6->disabled &&
+           std::ranges::any_of(observed_.inside.addresses, [this](const Address& address) {
+             const Ip& ip = address.prefix.ip;
+             const auto holds = [&ip](const Prefix& subnet) { return subnet.contains(ip); };
+             return address.link == inside_.name && ip.is_v6() &&
+                    std::ranges::any_of(desired_.subnets, holds);
+           });
   }
 
   // Plans the addresses, the link state and the routes.

@@ -385,6 +385,19 @@ TEST_F(HandedOver, Ipv6StaysOffIfTheContainerHasDisabledIt) {
   EXPECT_THAT(explained(plan(true)), ElementsAre("add the route to 10.0.2.0/24 dev eth0"));
 }
 
+TEST_F(HandedOver, Ipv6GoesOffIfTheRuntimeHasAddedAnAddressThatTheEndpointGaveUp) {
+  configure();
+  eth0().up = true;
+  kernel_.inside.addresses.push_back({"eth0", wanted_.addresses[1]});
+  EXPECT_THAT(explained(plan(true)), ElementsAre("add the route to 10.0.2.0/24 dev eth0"));
+  wanted_.addresses.pop_back();
+  const Plan rest = plan(true);
+  ASSERT_EQ(rest.size(), 2U);
+  EXPECT_TRUE(std::get<SetLink>(rest.back().action).inet6.value_or(Inet6Config()).disabled);
+  kernel_.inside.addresses.back().prefix = cidr("2001:db8::7/64");
+  EXPECT_EQ(plan(true).size(), 1U) << "this address is the workload's own";
+}
+
 TEST_F(HandedOver, ANewMtuWaitsUntilTheInterfaceIsFound) {
   configure();
   wanted_.mtu = 1400;

@@ -5,7 +5,8 @@
 // MTU and the GSO size until the interface is up in the container. Then it adds, once, the leased
 // addresses and the on-link routes that are missing, such as IPv6 on a Docker network without
 // `--ipv6`. Those routes have a metric that dockerd does not use. Shoal never renames the interface
-// and never sets it up.
+// and never sets it up. It disables IPv6 there if the endpoint has given up an address that the
+// runtime has added.
 #pragma once
 
 #include <string>

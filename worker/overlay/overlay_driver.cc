@@ -314,7 +314,9 @@ void OverlayDriver::announce(const Attachment& record, std::function<void()> don
   parts_.cache.retry_if_failed();
   // The data plane must learn that the endpoint is established, and so may lose IPv6.
   const auto is_v6 = [](const Prefix& address) { return address.ip.is_v6(); };
-  if (std::ranges::any_of(record.endpoint.addresses, is_v6)) parts_.kernel.mark_dirty();
+  if (record.handed_over || std::ranges::any_of(record.endpoint.addresses, is_v6)) {
+    parts_.kernel.mark_dirty();
+  }
   when_routed(record.space,
               [id = record.endpoint.id, done = std::move(done)](const Status& routed) {
                 // The overlay itself works. `status` reports the problem, and it is retried.
