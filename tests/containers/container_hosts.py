@@ -97,6 +97,13 @@ class Container:
         return [words for line in text.splitlines() if (words := line.partition("#")[0].split())]
 
 
+@dataclass
+class Sharer:
+    """A container in the namespaces of `owner`. The owner's probes stand for it."""
+    container: Container
+    owner: str
+
+
 class Hosts:
     """A container is known by its first name, also after a rename."""
 
@@ -108,6 +115,7 @@ class Hosts:
         self.hosts = {name: host_type(lab, name) for name in HOSTS}
         self.networks = {"bridge": Network("", "bridge")}
         self.containers: dict[str, Container] = {}
+        self.sharers: dict[str, Sharer] = {}
         self.names: set[str] = set()  # all that a container has ever had
         self.ports: set[tuple[str, str, int]] = set()  # all that were ever requested
         self.addresses, self.netns = {}, {}
@@ -164,6 +172,15 @@ class Hosts:
             if container.pid and name not in self.prober.places:
                 self.prober.serve(name, f"/proc/{container.pid}/ns/net",
                                   "only4" in container.options)
+
+    def shares(self, sharer: Sharer, kind: str) -> bool:
+        """Returns whether it runs in its owner's namespace, and with the owner's hosts file."""
+        both = sharer.container, self.containers[sharer.owner]
+        with contextlib.suppress(OSError):
+            return self._inspect(both[0]) and \
+                len({os.readlink(f"/proc/{each.pid}/ns/{kind}") for each in both}) == 1 and \
+                (kind != "net" or both[0].file("hosts") == both[1].file("hosts"))
+        return False
 
     def _inspect(self, container: Container) -> bool:
         """Returns false while the daemon cleans up. The old pid may be another program's by now."""
@@ -292,6 +309,7 @@ class Hosts:
             "NetworkingConfig": {"EndpointsConfig": {network: self._endpoint(network, options)}},
             "HostConfig": {"NetworkMode": network, "PortBindings": bindings,
                            "ExtraHosts": [f"{HOST_NAME}:host-gateway"],
+                           "IpcMode": "shareable",
                            "CapAdd": ["NET_ADMIN"] * ("netadmin" in options),
                            "RestartPolicy": {"Name": options.get("restart", "no")}}})
         created = self.hosts[host].api("GET", f"/containers/{name}/json")
@@ -301,6 +319,18 @@ class Hosts:
         except StepFailed:
             self._remove(name)
             raise
+
+    def _share(self, name: str, owner: str, *words: str) -> None:
+        options, host = options_of(words), self._container(owner).host
+        mode = f"container:{self.containers[owner].id}"
+        self._call(host, "POST", "/containers/create", name=name, body={
+            "Image": "box:1", "Cmd": ["sleep", "86400"], "StopSignal": "SIGKILL",
+            "HostConfig": {"NetworkMode": mode if "net" in options else "none",
+                           "IpcMode": mode if "ipc" in options else "private",
+                           "RestartPolicy": {"Name": options.get("restart", "no")}}})
+        self._call(host, "POST", f"/containers/{name}/start")
+        created = self.hosts[host].api("GET", f"/containers/{name}/json")
+        self.sharers[name] = Sharer(Container(host, created["Id"], name, options, {}), owner)
 
     def _connect(self, name: str, network: str, *words: str) -> None:
         container = self._container(name)
@@ -409,6 +439,8 @@ class Hosts:
 
     def _reboot(self, name: str) -> None:
         self.hosts[name].power_off()
+        self.sharers = {key: each for key, each in self.sharers.items()
+                        if each.container.host != name or "restart" in each.container.options}
         for place in [name, *(key for key, each in self.containers.items() if each.host == name)]:
             self.prober.leave(place)
         self._boot(name)

@@ -10,6 +10,8 @@ BINDINGS = ("any", "any", "any", "any", "any4", "any6", "loopback4", "host4")
 CHANGES = ("no-default", "vpn", "route", "address", "no-address", "mac", "down", "flap")
 # In these sequences, and in every other one from seed 1000 on, containers have NET_ADMIN.
 NET_ADMIN_SEEDS, NET_ADMIN_STEPS = range(101, 126), 11
+# In these sequences, and in every fourth one from seed 1000 on, containers share namespaces.
+SHARING_SEEDS, SHARING_STEPS = range(201, 226), 13
 # These seeds stand for written sequences, whose steps the generator rarely combines.
 WRITTEN = {
     26: """create z1 h1 overlay; create a2 h1 overlay; create m3 h1 bridge;
@@ -197,6 +199,34 @@ class NetAdminGenerator(Generator):
         return f"restart-daemon {self.random.choice(HOSTS)}"
 
 
+class SharingGenerator(Generator):
+    def share(self) -> str:
+        owner = self._pick([name for name, each in self.containers.items() if each.running])
+        kinds = self.random.choice(("net", "net", "ipc", "net ipc"))
+        policy = " restart=always" * len(self._some(restart=0.6))
+        return owner and f"share s{self._next()} {owner} {kinds}{policy}"
+
+    def crash(self, lines: list[str]) -> str:
+        name = self._pick([words[1] for words in map(str.split, lines)
+                           if words[0] == "run" and words[-1].startswith("restart=")
+                           and words[1] in self.containers and self.containers[words[1]].running])
+        return name and f"crash {name}"
+
+
+def generate_sharing(seed: int) -> list[str]:
+    each = SharingGenerator(seed)
+    lines = [each.create("overlay"), each.create("bridge")]
+    overlay, bridge = (line.split() for line in lines)
+    lines += [each.run("h1", overlay[1]), each.run(bridge[2], bridge[1])]
+    lines += [each.share(), each.share()]
+    weights = {each.share: 2, each.restart: 5, lambda: each.crash(lines): 4, each.stop: 2,
+               each.start: 6, each.connect: 2, each.disconnect: 1, each.rename: 1, each.disturb: 4}
+    while len(lines) < SHARING_STEPS:
+        if line := each.random.choices(list(weights), list(weights.values()))[0]():
+            lines.append(line)
+    return lines
+
+
 def generate_changes(seed: int) -> list[str]:
     each = NetAdminGenerator(seed)
     lines = [each.create("overlay"), each.create("bridge")]
@@ -217,6 +247,8 @@ def generate(seed: int, steps: int) -> list[str]:
         return ["plain", *(step.strip() for step in WRITTEN[seed].split(";"))]
     if seed in NET_ADMIN_SEEDS or (seed >= 1000 and seed % 2):
         return ["plain" if seed % ENCRYPTED_EVERY else "encrypted", *generate_changes(seed)]
+    if seed in SHARING_SEEDS or (seed >= 1000 and seed % 4 == 2):
+        return ["plain" if seed % ENCRYPTED_EVERY else "encrypted", *generate_sharing(seed)]
     each = Generator(seed)
     lines = [each.create("overlay"), each.create("bridge")]
     lines += [each.run(host, lines[0].split()[1]) for host in HOSTS]

@@ -7,6 +7,7 @@
     reverse c1 c2 m3 4              c1 looks up the name of that address
     kept c1 m3 4                    c1 still has its earlier IPv4 address on m3; also 6 and mac
     own c1 m3 down                  what c1 has changed in its interface on m3 still holds
+    shares s1 c1 net                s1 runs in the network namespace of c1; also ipc
     open KEY                        the connection or UDP flow that KEY opened before the step
 """
 import ipaddress
@@ -40,7 +41,7 @@ class Observer:
         direct = {key: probe for key, probe in (*self._by_address(), *self._by_port())
                   if only is None or key in only}
         facts, named = self._resolve(only, quiet)
-        facts |= {key: value for key, value in (*self._kept(), *self._own())
+        facts |= {key: value for key, value in (*self._kept(), *self._own(), *self._shares())
                   if only is None or key in only}
         clients = self.prober.connect(
             [*direct.values(), *(probe for probes in named.values() for probe in probes)])
@@ -102,6 +103,13 @@ class Observer:
                     del container.changes[network, what]
                 else:
                     yield f"own {name} {network} {what}", name if change.lasts(inside) else NOBODY
+
+    def _shares(self) -> Iterator[tuple[str, str]]:
+        for name, sharer in self.hosts.sharers.items():
+            for kind in sharer.container.options.keys() & {"net", "ipc"}:
+                if sharer.owner in self.addresses:
+                    yield (f"shares {name} {sharer.owner} {kind}",
+                           sharer.owner if self.hosts.shares(sharer, kind) else NOBODY)
 
     def _is_flow(self, key: str, probe: Probe) -> bool:
         return key.startswith("port") and key.endswith(f"udp/{probe.port}") and \

@@ -117,8 +117,9 @@ def differences(scene: Scene) -> list[Difference]:
         # A fault of Docker's overlays must not hide the same fault in Shoal.
         both_fail = shoal == NOBODY and key.startswith(("address", "reverse")) and \
             scene.among_members(key, "overlay") and not scene.changed() & set(key.split())
-        # Docker does not always keep a lease, or a container's own change. Shoal always must.
-        lost = key.startswith(("kept", "own")) and scene.shoal.get(key) == NOBODY
+        # Docker does not always keep a lease, a container's own change or a shared namespace.
+        # Shoal always must.
+        lost = key.startswith(("kept", "own", "shares")) and scene.shoal.get(key) == NOBODY
         if docker != shoal or both_fail or lost:
             found.append(Difference(key, docker, shoal, scene))
     return found
@@ -173,6 +174,10 @@ def connection_survives(each: Difference) -> bool:
 
 def lease_survives(each: Difference) -> bool:
     return each.key.startswith("kept") and each.shoal == each.key.split()[1]
+
+
+def sharer_follows(each: Difference) -> bool:
+    return each.key.startswith("shares") and each.shoal == each.key.split()[2]
 
 
 def overlay_ipv6_egress(each: Difference) -> bool:
@@ -250,4 +255,4 @@ LISTED: dict[str, Callable[[Difference], bool]] = {
     for rule in (overlay_members, overlay_ipv6_egress, overlay_priority, rename_updates_dns,
                  ipv6_from_next_network, localhost_falls_back, connection_survives, lease_survives,
                  client_address, host_gateway, no_ipv6_proxy, change_survives, overlay_mac,
-                 only_own_subnets, effect_of_change)}
+                 only_own_subnets, effect_of_change, sharer_follows)}

@@ -4,7 +4,7 @@ import re
 import unittest
 from pathlib import Path
 
-from container_steps import NET_ADMIN_SEEDS, generate
+from container_steps import NET_ADMIN_SEEDS, SHARING_SEEDS, generate
 from own_changes import COMMANDS
 from probes import A, EXTERNAL_NAME, dns_answers, dns_query, upstream_response
 from verdicts import LISTED, Scene, differences, renamed
@@ -99,6 +99,15 @@ class Inputs(unittest.TestCase):
         steps = [step.split() for seed in NET_ADMIN_SEEDS for step in generate(seed, 20)]
         self.assertEqual({words[2] for words in steps if words[0] == "change"}, set(COMMANDS))
         self.assertIn("gwbridge", {words[-1] for words in steps})
+
+    def test_a_sharer_must_follow_its_owner(self):
+        self.assertEqual(verdicts("shares s4 c1 net", "-", "c1"), ["sharer-follows"])
+        for docker in ("c1", "-"):
+            self.assertEqual(verdicts("shares s4 c1 net", docker, "-"), ["unlisted"])
+        words = set(re.findall(r"[\w-]+", str([generate(seed, 20) for seed in SHARING_SEEDS])))
+        self.assertLessEqual(
+            set("share net ipc restart crash stop start rename reboot restart-daemon".split()),
+            words)
 
     def test_the_upstream_knows_one_name(self):
         for name, answers in ((EXTERNAL_NAME, ["192.0.2.1"]), ("c1", [])):
