@@ -2,8 +2,10 @@
 while their daemon is away; images by every way there is; what is refused, and how it ends."""
 import json
 import os
+import signal
 import subprocess
 import sys
+from concurrent.futures import ThreadPoolExecutor
 
 import search_path  # noqa: F401
 from containers import ContainerdTest, Registry, missing, root_file_system, saved_image
@@ -207,6 +209,73 @@ class Containers(ContainerdTest):
         self.assertIn("--mac-address", refused.stderr)
         self.lab.shoal("h1", "kill", "main")
         self.assertEqual(self.lab.shoal("h1", "wait", "main").stdout, "137\n")
+
+    def test_a_container_follows_the_owner_of_its_network(self):
+        def shoal(*words):
+            return self.lab.shoal("h1", *words).stdout
+
+        def follows(cause):
+            look = ("readlink", "/proc/self/ns/net")
+            wait_until(lambda: "net:" in (seen := self.lab.shoal(
+                "h1", "exec", "app", *look, check=False).stdout)
+                and seen == shoal("exec", "vpn", *look), f"app follows {cause}")
+            return self.status("app")["State"]["Pid"]
+
+        idle = ("--stop-signal", "KILL", "box", "sleep", "1000")
+        self.box("-d", "--name", "vpn", "--restart", "always", *idle)
+        self.box("-d", "--name", "app", "--rm", "--network", "container:vpn", *idle)
+        shoal("restart", "vpn")
+        follows("a restart")
+        shoal("pause", "app")
+        shoal("restart", "vpn")
+        shoal("unpause", "app")
+        pid = follows("a restart during its pause")
+        self.lab("restart", "h1")
+        self.assertEqual(follows("without a restart"), pid)
+        old = self.status("vpn")["State"]["Pid"]
+        self.lab("kill", "--daemon-only", "h1")
+        os.kill(old, signal.SIGKILL)
+        self.lab("start", "h1")
+        wait_until(lambda: self.status("vpn")["State"]["Pid"] not in (0, old), "vpn runs again")
+        follows("a crash while no daemon ran")
+
+    def test_the_next_daemon_finishes_a_restart(self):
+        script = ("trap 'echo stopping' TERM; rm -f /end; echo ready; "
+                  "until [ -e /end ]; do sleep 0.1; done")
+        self.box("-d", "--name", "db", "box", "sh", "-c", script)
+
+        def log():
+            return self.lab.shoal("h1", "logs", "db").stdout.split()
+
+        wait_until(log, "db is ready")
+        with ThreadPoolExecutor() as pool:
+            pool.submit(self.lab.shoal, "h1", "restart", "-t", "300", "db", check=False)
+            wait_until(lambda: "stopping" in log(), "db has the signal")
+            self.lab("restart", "h1")
+        self.lab.shoal("h1", "exec", "db", "touch", "/end", check=False)
+        wait_until(lambda: log().count("ready") == 2, "db runs again")
+
+    def test_interfaces_keep_their_names(self):
+        def shoal(*words):
+            return self.lab.shoal("h1", *words).stdout
+
+        def layout():
+            lines = shoal("exec", "app", "ip", "-o", "-4", "address").splitlines()
+            return {words[1]: words[3] for words in map(str.split, lines) if "eth" in words[1]}
+
+        self.network("shop")
+        self.box("-d", "--name", "app", "--stop-signal", "KILL", "box", "sleep", "1000")
+        shoal("network", "connect", "shop", "app")
+        shoal("network", "disconnect", "bridge", "app")
+        before = layout()
+        self.assertEqual(list(before), ["eth1"])
+        shoal("restart", "app")
+        self.assertEqual(layout(), before)
+        shoal("stop", "app")
+        shoal("network", "connect", "bridge", "app")
+        shoal("start", "app")
+        after = layout()
+        self.assertEqual((sorted(after), after["eth1"]), (["eth0", "eth1"], before["eth1"]))
 
     def test_connect_and_disconnect_outlast_restarts(self):
         self.network("shop")
