@@ -3,6 +3,9 @@
 #include <set>
 
 #include "manager/store/store_fixture.h"
+#include "model/cluster_version.h"
+#include "model/container/project.h"
+#include "model/settings/service_labels.h"
 
 namespace shoal::manager {
 namespace {
@@ -70,6 +73,38 @@ TEST_F(ServiceTest, AServiceHasAnAddressOnEachNetworkAndIsFound) {
   EXPECT_EQ(refusal(RemoveService{web.id}), "");
   EXPECT_TRUE(store_.vips_of(web.id).empty());
   EXPECT_EQ(refusal(RemoveNetwork{id_of<NetworkId>("shop")}), "");
+}
+
+TEST_F(ServiceTest, AStackReservesTheAliasesOfItsRemovedServices) {
+  const auto member = [](const std::string& name, const char* stack, const char* network = "shop") {
+    ServiceSpec out = spec(name, {network});
+    out.labels[kStackLabel] = stack;
+    return out;
+  };
+  const auto reserved = [this](const char* name) {
+    return parse_service_labels(service(name).spec).reserved_names;
+  };
+  const Service app = create(member("app", "test"));
+  create(member("apart", "test", "back"));
+  create(member("other", "live"));
+  EXPECT_EQ(refusal(RemoveService{create(member("early", "test")).id}), "");
+  EXPECT_TRUE(reserved("app").empty()) << "older managers must apply the same change";
+  for (const char* name : {"h1", "h2", "h3"}) {
+    NodeDescription description = store_.node(id_of<NodeId>(name))->description;
+    description.state_version = std::to_underlying(ClusterVersion::k0_7);
+    EXPECT_EQ(refusal(UpdateNode{.id = id_of<NodeId>(name), .description = description}), "");
+  }
+  EXPECT_EQ(refusal(RaiseClusterVersion{std::to_underlying(ClusterVersion::k0_7)}), "");
+
+  EXPECT_EQ(refusal(RemoveService{create(member("db", "test")).id}), "");
+  EXPECT_EQ(refusal(RemoveService{create(member("pruned", "test")).id, false, true}), "");
+  EXPECT_EQ(reserved("app"), std::vector<std::string>{"db-alias"});
+  EXPECT_EQ(service("app").spec_version, app.spec_version);
+  EXPECT_EQ(service("app").revision, app.revision);
+  EXPECT_TRUE(reserved("apart").empty());
+  EXPECT_TRUE(reserved("other").empty());
+  EXPECT_EQ(update(member("app", "test")), "");
+  EXPECT_TRUE(reserved("app").empty());
 }
 
 TEST_F(ServiceTest, TheSameRequestTwiceMakesOneService) {

@@ -245,7 +245,8 @@ class Projects(ContainerdTest):
                                "--network", f"name=proxy,alias={name}", "--no-resolve-image",
                                "--constraint", f"node.hostname=={host}", "--update-monitor", "1s",
                                "box:1")
-                self.addCleanup(self.lab.shoal, "h1", "service", "rm", f"{stack}_{name}")
+                self.addCleanup(self.lab.shoal, "h1", "service", "rm", f"{stack}_{name}",
+                                check=False)
         apps = {stack: self.lab.shoal("h1", "ps", "-q", "-f", f"name={stack}_app").stdout.strip()
                 for stack in self.PROJECTS}
         for stack, app in apps.items():
@@ -261,6 +262,13 @@ class Projects(ContainerdTest):
         report = self.why(apps["test"])
         self.assertIn("test_db", report)
         self.assertNotIn("live_db", report)
+        self.lab.shoal("h1", "service", "rm", "test_db")
+        self.assertEqual(self.resolve(apps["test"], "db"), set())
+        self.assertIn('"shoal.reserved-names"',
+                      self.lab.shoal("h1", "service", "inspect", "test_app").stdout)
+        self.lab.shoal("h1", "service", "update", "-d", "--label-rm", "shoal.reserved-names",
+                       "test_app")
+        self.expect(apps["test"], "db", "live_db")
 
     def test_a_hostname_does_not_bypass_the_health_check(self):
         self.container("h1", "client", self.network("net", "--ipv6"))
@@ -291,6 +299,9 @@ class Projects(ContainerdTest):
     def test_containers_on_an_overlay(self):
         self.two_projects(self.network("shared", "--ipv6"), "h2")
         self.lab.shoal("h1", "rm", "-f", "test-db")
+        self.assertEqual(self.resolve("test-app", "db"), set())
+        self.lab.shoal("h1", "rm", "-f", "test-app")
+        self.container("h1", "test-app", "shared", "test")
         self.expect("test-app", "db", "live-db")
 
     @slow
@@ -304,6 +315,10 @@ class Projects(ContainerdTest):
         self.expect("outsider", "db", "live-db", "test-db")
         self.lab.shoal("h1", "stop", "test-db")
         self.expect("test-app", "db")
+        self.lab.shoal("h1", "rm", "test-db")
+        self.lab("restart", "h1")
+        self.expect("outsider", "db", "live-db")
+        self.assertEqual(self.resolve("test-app", "db"), set())
 
 
 if __name__ == "__main__":

@@ -69,6 +69,18 @@ TEST_F(ResolverTest, LocalAnswers) {
   EXPECT_EQ(resolver_.counters().local, 4U);
 }
 
+TEST_F(ResolverTest, TheZoneOfAnAttachedNetworkIsNeverForwarded) {
+  EXPECT_EQ(handle(query_packet("Web.ANET.shoal")), Disposition::kReply);
+  EXPECT_EQ(response_.records.size(), 1U);
+  EXPECT_EQ(handle(query_packet("anet.shoal")), Disposition::kReply);
+  EXPECT_EQ(code(), Rcode::kNoError);
+  EXPECT_EQ(handle(query_packet("absent.anet.shoal")), Disposition::kReply);
+  EXPECT_EQ(code(), Rcode::kNxDomain);
+  for (const char* other : {"web.planet.shoal", "web.shoal", "web.anet.shoal.example"}) {
+    EXPECT_EQ(handle(query_packet(other)), Disposition::kForward) << other;
+  }
+}
+
 Name name(const std::string& text) { return *Name::from_text(text); }
 
 TEST_F(ResolverTest, HostsAndLinksOfTheNamespaceComeFirst) {
