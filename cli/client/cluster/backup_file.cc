@@ -14,7 +14,8 @@
 namespace shoal::cli {
 namespace {
 
-constexpr size_t kMaxFileBytes = size_t{2100} << 20;  // more than the daemon takes
+// This is manager::kMaxBackupBytes.
+constexpr size_t kMaxFileBytes = (size_t{2} << 30) + (64U << 10);
 constexpr mode_t kSecret = 0600;
 
 Error refusal(const std::string& path, const char* what) {
@@ -86,6 +87,12 @@ Result<std::string> read_backup_file(const std::string& path) {
   const Descriptor file(path == "-" ? fcntl(STDIN_FILENO, F_DUPFD_CLOEXEC, 0)
                                     : open(path.c_str(), O_RDONLY | O_CLOEXEC));
   if (file.get() < 0) return refusal(path, "cannot read");
+  const auto too_large = [&path] {
+    return invalid_argument(path + " is too large to be a Shoal backup: the limit is 2 GiB");
+  };
+  struct stat info{};
+  const bool regular = fstat(file.get(), &info) == 0 && S_ISREG(info.st_mode);
+  if (regular && static_cast<size_t>(info.st_size) > kMaxFileBytes) return too_large();
   std::string out;
   std::string buffer(1U << 20, '\0');
   while (true) {
@@ -96,9 +103,7 @@ Result<std::string> read_backup_file(const std::string& path) {
     out.append(buffer, 0, static_cast<size_t>(got));
     // The daemon can refuse any other file by its beginning.
     if (out.size() >= buffer.size() && !out.starts_with("SHOALBAK")) return out;
-    if (out.size() > kMaxFileBytes) {
-      return invalid_argument(path + " is too large to be a Shoal backup");
-    }
+    if (out.size() > kMaxFileBytes) return too_large();
   }
 }
 

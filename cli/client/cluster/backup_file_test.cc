@@ -39,6 +39,15 @@ TEST_F(BackupFile, ReplacesNothing) {
   EXPECT_EQ(*read_backup_file(path_), "first");
 }
 
+// Had the file been read, its beginning would have been returned for the daemon to refuse.
+TEST_F(BackupFile, AnOversizeFileIsRefusedUnread) {
+  ASSERT_TRUE(write_secret_file(path_, "other").ok());
+  std::filesystem::resize_file(path_, uintmax_t{3} << 30);
+  const Result<std::string> read = read_backup_file(path_);
+  ASSERT_FALSE(read.ok());
+  EXPECT_EQ(read.error().code, ErrorClass::kInvalidArgument);
+}
+
 TEST_F(BackupFile, SaysWhatIsMissing) {
   EXPECT_EQ(check_new_file(directory_ + "/no/b").error().code, ErrorClass::kNotFound);
   EXPECT_EQ(read_backup_file(path_).error().code, ErrorClass::kNotFound);
