@@ -152,3 +152,4 @@ nav:
           - adr/0038-the-leader-runs-a-move.md
           - adr/0039-bulk-data-takes-its-own-connection.md
           - adr/0041-the-operators-nat-rules-come-first.md
+          - adr/0042-a-live-cluster-outranks-a-restore.md

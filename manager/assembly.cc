@@ -5,6 +5,7 @@
 
 #include "base/runtime/log.h"
 #include "manager/dispatcher/withdrawn_tasks.h"
+#include "manager/recovery/verdict.h"
 #include "manager/voter_health.h"
 #include "model/spec/task_spec.h"
 
@@ -46,7 +47,7 @@ Assembly::Assembly(NodeId self, Ports ports, Hooks hooks)
        std::bind_front(&DispatcherServer::call_node, &dispatcher_),
        std::bind_front(&DispatcherServer::emit_service_event, &dispatcher_),
        std::bind_front(&DispatcherServer::emit_node_event, &dispatcher_)});
-  api_.set_yield(hooks_.yield);
+  api_.set_split_commands(hooks_.yield, hooks_.forget);
   api_.set_network_updater(std::bind_front(&NetworkUpdater::serve, &network_updater_));
   api_.set_data_mover(std::bind_front(&DataMover::serve, &data_mover_));
   dispatcher_.set_progress_sink(std::bind_front(&NetworkUpdater::reported, &network_updater_));
@@ -260,7 +261,20 @@ std::optional<HostPort> Assembly::leader_address() const {
 
 void Assembly::propose(Command command, AnswerDone done) {
   if (!driver_ || stopped_) return done(unavailable("raft is not running on this manager"));
-  proposer_->propose(std::move(command), std::move(done));
+  if (!is_undated_change(command.operation)) {
+    return proposer_->propose(std::move(command), std::move(done));
+  }
+  proposer_->propose(std::move(command), [this, alive = lifetime_.watch(),
+                                          done = std::move(done)](Result<Answer> answer) {
+    if (answer && !alive.ended()) last_undated_change_ = wall();
+    done(std::move(answer));
+  });
+}
+
+std::optional<Instant> Assembly::last_message(const NodeId& node) const {
+  const Liveness& liveness = dispatcher_.core().liveness();
+  if (!dispatcher_.core().stream_of(node) || !liveness.watches(node)) return std::nullopt;
+  return liveness.last_message(node);
 }
 
 void Assembly::read(StatusDone done) {

@@ -53,6 +53,8 @@ class Assembly final : public Replica, private raft::Observer {
     std::function<void()> removed = [] {};
     // Serves `shoal raft yield`.
     std::function<Status()> yield = [] { return Status(conflict("no newer cluster is known")); };
+    // Serves `shoal raft forget`.
+    std::function<Status()> forget = [] { return Status(conflict("no split is known")); };
     // See Replica for these three.
     std::function<Status()> check_writable = [] { return ok_status(); };
     std::function<std::optional<Error>()> quorum_lost = [] { return std::optional<Error>(); };
@@ -102,6 +104,9 @@ class Assembly final : public Replica, private raft::Observer {
   NodeState state_of(const Node& node) const override { return dispatcher_.core().state_of(node); }
   bool reachable(uint64_t raft_id) const override;
   uint64_t leader_raft_id() const override { return driver_ ? driver_->leader() : 0; }
+  std::optional<Instant> last_message(const NodeId& node) const override;
+  void probe_session(const NodeId& node) override { dispatcher_.probe_session(node); }
+  WallTime last_undated_change() const override { return last_undated_change_; }
   Status check_writable() const override { return hooks_.check_writable(); }
   std::optional<Error> quorum_lost() const override { return hooks_.quorum_lost(); }
   std::vector<Peer> peers() const override;
@@ -125,6 +130,7 @@ class Assembly final : public Replica, private raft::Observer {
   bool was_member_ = false;
   bool was_behind_ = false;
   bool stopped_ = false;
+  WallTime last_undated_change_;
   size_t withdrawal_proposals_ = 0;   // These are not answered yet.
   std::map<NodeId, Instant> probed_;  // the sessions of nodes that have withdrawn a task
   // Each part is destroyed before those that it uses. The driver holds callbacks of the proposer.

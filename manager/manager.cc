@@ -30,6 +30,7 @@ Status check_not_lost(const std::string& state_dir) {
 Status remove_databases(const std::string& state_dir) {
   SHOAL_TRY(remove_file(baselines_path(state_dir)));
   SHOAL_TRY(remove_file(successor_path(state_dir)));
+  SHOAL_TRY(remove_file(split_path(state_dir)));
   for (const std::string& path : {raft_path(state_dir), tables_path(state_dir)}) {
     std::error_code error;
     std::filesystem::remove_all(path, error);

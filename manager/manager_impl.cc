@@ -90,6 +90,7 @@ std::unique_ptr<Assembly> ManagerImpl::make_assembly() {
     if (removed_callback_) removed_callback_();
   };
   hooks.yield = [this] { return succession_->yield(); };
+  hooks.forget = [this] { return succession_->forget(); };
   hooks.check_writable = [this] { return succession_->check_writable(); };
   hooks.quorum_lost = [this] { return quorum_lost(); };
   hooks.describe_raft = std::bind_front(&ManagerImpl::describe_raft, this);
@@ -307,7 +308,7 @@ void ManagerImpl::leave_and_stop(Duration timeout, Done done) {
   };
   call.done = [this, request, response, done = std::move(done)](const Status& status) {
     if (status) stop();
-    done(status);
+    succession_->take_leave([done, status] { done(status); });
   };
   assembly_->calls().start(std::move(call));
 }

@@ -58,7 +58,7 @@ void ManagerImpl::require_no_quorum(Done done) {
   call.local = [this](const LeaderCalls::Call&, const StatusDone& local) { read(local); };
   call.done = [this, done = std::move(done)](const Status& decided) {
     const size_t voters = quorum().voters;
-    if (stopped_ || voters < 2 || succession_->successor() != nullptr) return done(ok_status());
+    if (stopped_ || voters < 2 || succession_->rival()) return done(ok_status());
     if (decided) return done(quorum_exists_error(voters));
     survey_->ask([this, done] { done(check_may_force(quorum())); });
   };

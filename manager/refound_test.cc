@@ -228,6 +228,7 @@ TEST_F(RefoundTest, ABackupIsTheWholeStateAndBecomesAClusterOfItsOwn) {
   const Status restored = other.wait_for(
       [&](Manager::Done done) { other.manager->refound(restoration, std::move(done)); });
   ASSERT_TRUE(restored.ok()) << restored.error().message;
+  EXPECT_EQ(cluster_on(other).restored_generation, cluster_on(other).generation);
   EXPECT_NE(cluster_on(other).worker_secret, before.worker_secret);
   EXPECT_NE(cluster_on(other).manager_secret, before.manager_secret);
   EXPECT_EQ(create_network(other, "web").error_code(), grpc::StatusCode::ALREADY_EXISTS);

@@ -19,6 +19,7 @@ inline std::string key_path(const std::string& state_dir) { return state_dir + "
 // See recovery/succession.h.
 inline std::string baselines_path(const std::string& state_dir) { return state_dir + "/baselines"; }
 inline std::string successor_path(const std::string& state_dir) { return state_dir + "/successor"; }
+inline std::string split_path(const std::string& state_dir) { return state_dir + "/split"; }
 // This marker exists while the state is being removed.
 inline std::string forgotten_path(const std::string& state_dir) { return state_dir + "/forgotten"; }
 

@@ -412,6 +412,7 @@ struct Cluster {
   Unknown unknown;
   // 0 until it is first raised. Read it with cluster_version() (manager/store/cluster_version.h).
   uint32_t cluster_version = 0;
+  uint64_t restored_generation = 0;  // The last restore of a backup began it; 0: there was none.
 
   // Returns the roots that nodes must trust, as PEM.
   std::string trusted_roots() const {

@@ -19,6 +19,7 @@
 #include "node/context.h"
 #include "node/host/overlay_removal.h"
 #include "node/identity/host_record.h"
+#include "node/identity/live_cluster.h"
 #include "node/identity/renewal.h"
 #include "node/identity/sealed_key.h"
 #include "node/images/supply_ports.h"
@@ -411,6 +412,10 @@ class RealDaemon final : public membership::DaemonSteps {
   }
   bool is_trusted_by(const manager::Cluster& cluster, const Identity& identity) override {
     return manager::verify_issuer(identity.certificate, cluster.trusted_roots()).ok();
+  }
+  std::optional<HostPort> find_live_manager(const ClusterId& cluster,
+                                            const std::vector<HostPort>& addresses) override {
+    return node::find_live_manager(cluster, addresses, context_.stopping.get_token());
   }
   // With an expired certificate, a wait here would keep the keeper from installing a valid one.
   Result<Renewed> renew_certificate(const std::vector<HostPort>& managers) override {

@@ -204,6 +204,14 @@ class Executor {
     return ok_status();
   }
 
+  Status operator()(const RaftForgetCommand&) {
+    control::UpdateClusterRequest request;
+    request.add_fields("forget");
+    SHOAL_TRY(client_.call(kUpdateCluster, request));
+    out_ += "The split has ended. It begins again if the other side returns.\n";
+    return ok_status();
+  }
+
   Status operator()(const BackupCommand& command) {
     const bool piped = command.file == "-";
     SHOAL_TRY(piped ? check_output_is_redirected("a backup") : check_new_file(command.file));

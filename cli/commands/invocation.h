@@ -158,6 +158,7 @@ struct DetachCommand {
 };
 struct RaftStatusCommand {};
 struct RaftYieldCommand {};
+struct RaftForgetCommand {};
 struct BackupCommand {
   std::string file;
 };
@@ -188,10 +189,10 @@ using Command =
                  NetworkListCommand, NetworkPruneCommand, NetworkConnectCommand,
                  NetworkInspectCommand, NetworkRemoveCommand, AttachCommand, DetachCommand,
                  EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, RaftYieldCommand,
-                 BackupCommand, RestoreCommand, DockerCommand, ContainerCommand, VolumeCommand,
-                 ServiceCommand, ContainerControlCommand, FileCommand, RegistryCommand,
-                 StorageCommand, SystemCommand, CaCommand, DiagnoseCommand, MigrateCommand,
-                 DeployCommand, PortForwardCommand, ProjectCommand>;
+                 RaftForgetCommand, BackupCommand, RestoreCommand, DockerCommand, ContainerCommand,
+                 VolumeCommand, ServiceCommand, ContainerControlCommand, FileCommand,
+                 RegistryCommand, StorageCommand, SystemCommand, CaCommand, DiagnoseCommand,
+                 MigrateCommand, DeployCommand, PortForwardCommand, ProjectCommand>;
 
 struct Invocation {
   std::string socket;

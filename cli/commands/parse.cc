@@ -246,6 +246,7 @@ class Parser : CommandBuilder {
                        "Output format: 'json' or a Go template");
     leaf<RaftYieldCommand>(raft, "yield",
                            "End a split: give up this side's state and join the newer cluster");
+    leaf<RaftForgetCommand>(raft, "forget", "End a split whose other side no longer exists");
 
     auto [backup, backup_command] = leaf<BackupCommand>(
         &app_, "backup", "Back up the cluster state, including its keys and secrets, to a file");

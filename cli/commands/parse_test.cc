@@ -217,6 +217,7 @@ TEST(Parse, StateCommands) {
             "/k");
   (void)command<RaftStatusCommand>({"raft", "status", "--json"});
   (void)command<RaftYieldCommand>({"raft", "yield"});
+  (void)command<RaftForgetCommand>({"raft", "forget"});
 }
 
 TEST(Parse, WrongUseExitsWithTwoAndASentence) {

@@ -80,6 +80,7 @@ grpc::ServerUnaryReactor* CaService::GetRootCertificate(grpc::CallbackServerCont
     }
     response->set_root_certificate(cluster->root_certificate);
     response->set_now(clock_.wall().nanoseconds);
+    response->set_lacks_leader(replica_.leader_raft_id() == 0);
     finish(reactor, ok_status());
   });
   return reactor;

@@ -48,10 +48,10 @@ bool is_single_try(const ClusterCall& call) {
           !request_of<agent::TaskExecRequest>(call).has_stop());
 }
 
-bool is_yield(const ClusterCall& call) {
+bool is_split_command(const ClusterCall& call, const char* name) {
   if (call.method != ClusterMethod::kUpdateCluster || call.forwarded) return false;
   const auto& fields = request_of<shoal::control::UpdateClusterRequest>(call).fields();
-  return fields.size() == 1 && fields[0] == "yield";
+  return fields.size() == 1 && fields[0] == name;
 }
 
 }  // namespace
@@ -72,7 +72,8 @@ void ClusterApi::open(std::shared_ptr<LogStream> stream) {
 
 void ClusterApi::start(const CallPtr& call) {
   if (call->method == ClusterMethod::kGetRaftStatus) return raft_status(call);
-  if (is_yield(*call)) return call->done(yield_());
+  if (is_split_command(*call, "yield")) return call->done(yield_());
+  if (is_split_command(*call, "forget")) return call->done(forget_());
   if (call->method == ClusterMethod::kInspectCluster && !call->forwarded &&
       request_of<shoal::control::InspectClusterRequest>(*call).local()) {
     return call->done(inspect_cluster(*call));

@@ -39,8 +39,11 @@ class ClusterApi final : public ClusterHandler {
   void set_node_relay(NodeRelay relay) { node_relay_ = std::move(relay); }
   void set_exec_ports(TaskExecRelay::Ports ports) { execs_.emplace(replica_, std::move(ports)); }
 
-  // Supplies the way to serve `shoal raft yield`, which concerns this manager and needs no leader.
-  void set_yield(std::function<Status()> yield) { yield_ = std::move(yield); }
+  // Supplies `shoal raft yield` and `forget`, which concern this manager and need no leader.
+  void set_split_commands(std::function<Status()> yield, std::function<Status()> forget) {
+    yield_ = std::move(yield);
+    forget_ = std::move(forget);
+  }
 
   using ServeCall = std::function<void(const std::shared_ptr<ClusterCall>&, const StatusDone&)>;
   void set_network_updater(ServeCall serve) { update_network_ = std::move(serve); }
@@ -102,6 +105,7 @@ class ClusterApi final : public ClusterHandler {
   NodeRelay node_relay_;
   std::optional<TaskExecRelay> execs_;
   std::function<Status()> yield_;
+  std::function<Status()> forget_;
   ServeCall update_network_;
   ServeCall move_service_;
   Lifetime lifetime_;

@@ -51,7 +51,14 @@ class Replica {
   virtual bool reachable(uint64_t raft_id) const = 0;
   virtual uint64_t leader_raft_id() const = 0;
 
-  // Refuses while these managers accept no changes, because they have met a newer cluster.
+  // Returns when the node's session with this leader last carried a message, if there is a session.
+  virtual std::optional<Instant> last_message(const NodeId& /*node*/) const { return std::nullopt; }
+  // Has that session send a message.
+  virtual void probe_session(const NodeId& /*node*/) {}
+  // Returns when this process last accepted a user's change that leaves no time in the store.
+  virtual WallTime last_undated_change() const { return {}; }
+
+  // Refuses while these managers accept no changes, because the cluster is split.
   virtual Status check_writable() const { return ok_status(); }
 
   // Returns the refusal that explains why waiting for a leader is in vain: the quorum is lost, or

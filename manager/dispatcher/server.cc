@@ -29,12 +29,15 @@ Result<std::string> chunk_of(const dispatch::CallAnswer& answer) {
       {code, cleaned(answer.chunk()), has_details ? cleaned(answer.error_details()) : kOurStatus});
 }
 
-Status check_generation(const dispatch::Register& node, const Cluster* cluster) {
+Status check_generation(const dispatch::Register& node, const Replica& replica) {
+  const Cluster* cluster = replica.store().cluster();
   if (cluster == nullptr || !node.has_generation()) return ok_status();
   if (node.generation() > cluster->generation) {
     return unavailable("this manager was superseded by the newer cluster that the node follows");
   }
-  if (node.generation() == cluster->generation || node.may_advance()) return ok_status();
+  if (node.generation() == cluster->generation) return ok_status();
+  // A node cannot go back, so a side of a split that refuses changes takes none from the other.
+  if (node.may_advance() && replica.check_writable()) return ok_status();
   return unavailable(
       "this manager leads a forced or restored cluster, and the node still waits for its former "
       "managers");
@@ -163,7 +166,7 @@ void DispatcherServer::receive(StreamId id, const dispatch::WorkerMessage& messa
   core_.heard(id, clock_.now());
   if (message.has_register_() || message.has_clone()) {
     const dispatch::Register& sent = message.has_clone() ? message.clone() : message.register_();
-    if (const Status same = check_generation(sent, replica_.store().cluster()); !same) {
+    if (const Status same = check_generation(sent, replica_); !same) {
       return stream->second->finish(to_grpc(same.error()), "", false);
     }
     auto registration = wire::from_wire(sent);

@@ -191,4 +191,18 @@ std::vector<std::string> changes_beyond(const Baseline& baseline, const Store& s
   return out;
 }
 
+// Endpoints do not count, because a restart policy also creates them.
+WallTime last_user_change(const Store& store) {
+  WallTime last = store.cluster() != nullptr ? store.cluster()->settings.updated_at : WallTime();
+  for (const FileKind kind : {FileKind::kSecret, FileKind::kConfig}) {
+    for (const TaskFile* file : store.files(kind)) {
+      last = std::max({last, file->created_at, file->updated_at});
+    }
+  }
+  for (const Service* service : store.services()) last = std::max(last, service->updated_at);
+  for (const Network* network : store.networks()) last = std::max(last, network->updated_at);
+  for (const Node* node : store.nodes()) last = std::max(last, node->created_at);
+  return last;
+}
+
 }  // namespace shoal::manager

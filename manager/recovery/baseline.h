@@ -29,4 +29,7 @@ Baseline either_of(const Baseline& before, const Baseline& after);
 // Describes each user's change that `store` holds and `baseline` lacks, such as `secret "db"`.
 std::vector<std::string> changes_beyond(const Baseline& baseline, const Store& store);
 
+// Returns the time of the last user's change that has left its time in `store`.
+WallTime last_user_change(const Store& store);
+
 }  // namespace shoal::manager

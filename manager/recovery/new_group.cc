@@ -32,6 +32,7 @@ Result<NewGroup> plan_new_group(const Founder& founder, std::optional<Restoratio
     SHOAL_TRY(restored.finish_load(end.index));
     SHOAL_TRY(founder.succession.record(restored, baseline_of(restored)));
     while (out.member.raft_id == 0) out.member.raft_id = rng.next();
+    how.is_backup = from->is_backup;
     if (from->is_backup) {
       Bytes secrets(2 * kTokenSecretSize);
       rng.fill(secrets);
@@ -52,7 +53,7 @@ Result<NewGroup> plan_new_group(const Founder& founder, std::optional<Restoratio
     }
     how.self = *self;
     objects = founder.store.objects();
-    if (const ca::Successor* rival = founder.succession.successor()) {
+    if (const std::optional<ca::Successor> rival = founder.succession.rival()) {
       how.min_generation = std::max(how.min_generation, rival->generation() + 1);
     }
     SHOAL_TRY(

@@ -12,13 +12,10 @@ namespace {
 
 constexpr Duration kSuccessionPeriod = std::chrono::milliseconds(500);
 constexpr Duration kRivalPeriod = std::chrono::seconds(2);
-// Former managers repeat their report every period, so a longer silence means that it is over.
-constexpr Duration kSplitReportLifetime = std::chrono::seconds(5);
 // A majority that answers but elects no leader for this long, as with a hung disk, is no quorum.
 constexpr Duration kMaxElection = std::chrono::seconds(20);
 // Former managers that missed more generations than this are compared with the newest baseline.
 constexpr int kKeptBaselines = 4;
-constexpr size_t kMaxReportedChanges = 1024;  // bytes
 
 template <typename Message>
 Message load_message(const std::string& path) {
@@ -63,10 +60,13 @@ Succession::Succession(Strand& strand, Clock& clock, Replica& replica, std::stri
       ports_(std::move(ports)),
       timer_(strand.make_timer()),
       baselines_(load_message<ca::Baselines>(baselines_path(state_dir_))),
-      successor_(load_message<ca::Successor>(successor_path(state_dir_))) {}
+      successor_(load_message<ca::Successor>(successor_path(state_dir_))),
+      split_(clock, replica, split_path(state_dir_),
+             [this](const std::string& to, const ca::Split& split) { tell(to, split, [] {}); }) {}
 
 void Succession::start() {
   running_ = true;
+  started_at_ = replica_.wall();
   wake_in(Duration::zero());
 }
 
@@ -76,6 +76,7 @@ void Succession::stop() {
   timer_->cancel();
   health_.clear();
   rival_health_.clear();
+  split_.stop();
 }
 
 void Succession::wake_in(Duration delay) {
@@ -89,11 +90,27 @@ std::optional<uint64_t> Succession::generation() const {
 
 const ca::Successor* Succession::successor() const {
   const std::optional<uint64_t> own = generation();
-  return own && successor_.generation() > *own ? &successor_ : nullptr;
+  if (!own || successor_.generation() <= *own) return nullptr;
+  const bool yields = verdict_of(successor_) == Verdict::kYield;
+  return yields || !split_.outlives(successor_.generation()) ? &successor_ : nullptr;
+}
+
+std::optional<ca::Successor> Succession::rival() const {
+  if (successor() != nullptr) return successor_;
+  if (!split_.is(ca::Split::GOES_ON)) return std::nullopt;
+  ca::Successor out;
+  out.set_generation(split_.current()->generation());
+  out.set_address(split_.current()->address());
+  return out;
 }
 
 Status Succession::check_writable() const {
-  if (successor() == nullptr) return ok_status();
+  if (successor() == nullptr) return split_.check_writable();
+  // A trial must not cost a live cluster even the changes that arrive before its verdict.
+  if (const std::optional<UseSinceRestore> use = use_since_restore()) {
+    if (use->workers == UseSinceRestore::Workers::kSilent) return ok_status();
+    if (decide({.use = use}) == Verdict::kGoOn) return ok_status();
+  }
   if (verdict_of(successor_) != Verdict::kHold) {
     return unavailable("a new cluster was forced or restored at " + successor_.address() +
                        ", so this manager accepts no changes: run the command there");
@@ -122,33 +139,67 @@ Status Succession::record(const Store& store, const Baseline& baseline) {
   for (const Node* node : store.nodes()) {
     if (node->spec.role == Role::kManager) out.add_managers(node->id.str());
   }
-  if (successor() != nullptr) {
+  if (const std::optional<ca::Successor> other = rival()) {
     out.set_chosen(true);
-    baselines_.set_rival(successor_.address());
+    baselines_.set_rival(other->address());
   }
   return save_baselines();
 }
 
 // The side that lost the operator's choice has no reason to call, so it must be told.
 void Succession::tell_rival() {
-  const std::string rival = baselines_.rival();
-  if (!asking_.insert(rival).second) return;
+  const std::string address = baselines_.rival();
+  // A manager that does not yield has to leave, and its host may then join this side.
+  const Result<HostPort> parsed = HostPort::parse(address);
+  for (const Node* node : replica_.store().nodes()) {
+    const std::optional<HostPort>& gossip = node->addresses.gossip;
+    if (parsed && gossip && gossip->ip == parsed->ip && replica_.last_message(node->id)) {
+      return drop_rival();
+    }
+  }
+  if (!asking_.insert(address).second) return;
   ca::Successor self;
   self.set_generation(generation().value_or(0));
   self.set_address(address_.str());
   self.set_verdict(ca::Successor::YIELD);
-  send(rival, &self, [this, rival](const grpc::Status& status) {
-    asking_.erase(rival);
-    if (status.error_code() == grpc::StatusCode::PERMISSION_DENIED) {
-      return rival_health_.raise(refused_choice_warning(rival));
-    }
-    rival_health_.clear();
-    if (!status.ok()) return;
-    baselines_.clear_rival();
-    if (const Status saved = save_baselines(); !saved) {
-      log::warn("manager", "cannot update the baselines error={}", saved.error().message);
-    }
+  send(address, &self, [this, address](const grpc::Status& status) {
+    asking_.erase(address);
+    if (baselines_.rival().empty()) return;
+    if (status.ok()) return drop_rival();
+    rival_health_.raise(status.error_code() == grpc::StatusCode::PERMISSION_DENIED
+                            ? refused_choice_warning(address)
+                            : or_forgotten(untold_choice_warning(address)));
   });
+}
+
+void Succession::drop_rival() {
+  rival_health_.clear();
+  baselines_.clear_rival();
+  if (const Status saved = save_baselines(); !saved) {
+    log::warn("manager", "cannot update the baselines error={}", saved.error().message);
+  }
+}
+
+Status Succession::forget() {
+  if (successor() != nullptr) {
+    return conflict(
+        "this manager has met a newer cluster, and cannot forget it: choose a side as `shoal "
+        "status` describes");
+  }
+  if (baselines_.rival().empty() || split_.current() != nullptr) return split_.forget();
+  drop_rival();
+  return ok_status();
+}
+
+void Succession::take_leave(const std::function<void()>& done) {
+  std::string other = successor() != nullptr ? successor_.address() : "";
+  if (split_.current() != nullptr) other = split_.current()->address();
+  if (!running_ || other.empty() || !replica_.peers().empty()) return done();
+  // A later answer or report would begin the split again.
+  running_ = false;
+  timer_->cancel();
+  yielding_ = true;
+  tell(other, ca::Split(), done);
 }
 
 // Only a peer, or a manager that this cluster has superseded, may name a successor.
@@ -167,6 +218,9 @@ Status Succession::answer(const Caller& caller, const ca::CompareGenerationsRequ
   if (caller.cluster != cluster->id) {
     return permission_denied("node " + caller.node.str() + " belongs to another cluster");
   }
+  const bool was_split = split_.current() != nullptr;
+  split_.receive(caller, request, may_announce(caller));
+  if (!was_split && split_.current() != nullptr) wake_in(Duration::zero());
   const ca::Successor& news = request.successor();
   // This store may not know a manager of an earlier generation, which may therefore only ask.
   const bool only_asks =
@@ -185,26 +239,43 @@ Status Succession::answer(const Caller& caller, const ca::CompareGenerationsRequ
   if (baseline != nullptr && baseline->chosen()) {
     self.set_verdict(ca::Successor::YIELD);
   } else if (verdict_of(news) == Verdict::kUndecided) {
-    if (baseline != nullptr) *self.mutable_baseline() = *baseline;
-  } else if (verdict_of(news) == Verdict::kHold && successor() == nullptr && may_announce(caller)) {
-    // All former managers report, and the warning must not change with each report.
-    if (!split_reported_) {
-      health_.raise(split_warning(replica_.store().node_name(caller.node), address_.str(),
-                                  news.changes().substr(0, kMaxReportedChanges)));
-      wake_in(kRivalPeriod);
+    const bool needs_none = request.split().generation() >= cluster->generation;
+    if (baseline != nullptr && !needs_none) *self.mutable_baseline() = *baseline;
+    if (request.generation() < cluster->restored_generation) {
+      // A restore takes its time in milliseconds as its generation.
+      const std::chrono::milliseconds restored(static_cast<int64_t>(cluster->restored_generation));
+      const Duration age = replica_.wall() - (WallTime() + restored);
+      response.set_restore_age(std::max(age, Duration::zero()).count());
     }
-    split_reported_ = clock_.now();
   }
   return ok_status();
 }
 
 // The former managers' side.
 
-void Succession::send(const std::string& address, const ca::Successor* news,
-                      std::function<void(const grpc::Status&)> done) {
+ca::CompareGenerationsRequest Succession::new_request() const {
   ca::CompareGenerationsRequest request;
   request.set_generation(generation().value_or(0));
-  if (news != nullptr) *request.mutable_successor() = *news;
+  request.set_address(address_.str());
+  return request;
+}
+
+void Succession::tell(const std::string& address, const ca::Split& split,
+                      const std::function<void()>& done) {
+  ca::CompareGenerationsRequest request = new_request();
+  *request.mutable_split() = split;
+  ports_.compare(address, request,
+                 [done](const grpc::Status&, const ca::CompareGenerationsResponse&) { done(); });
+}
+
+void Succession::send(const std::string& address, const ca::Successor* news,
+                      std::function<void(const grpc::Status&)> done) {
+  ca::CompareGenerationsRequest request = new_request();
+  if (news != nullptr) {
+    *request.mutable_successor() = *news;
+  } else if (split_.is(ca::Split::GOES_ON) && replica_.leader_raft_id() != 0) {
+    *request.mutable_split() = *split_.current();
+  }
   const auto finish = [this, address, done = std::move(done)](
                           const grpc::Status& status,
                           const ca::CompareGenerationsResponse& response) {
@@ -215,6 +286,9 @@ void Succession::send(const std::string& address, const ca::Successor* news,
       moved_on_.insert(address);
     }
     found.set_address(address);
+    if (status.ok() && response.has_restore_age()) {
+      found.set_restored_at((replica_.wall() + -Duration(response.restore_age())).nanoseconds);
+    }
     learn(std::move(found));
     done(status);
   };
@@ -236,6 +310,9 @@ void Succession::ask(const HostPort& address, bool refused) {
 void Succession::learn(ca::Successor news) {
   const std::optional<uint64_t> own = generation();
   if (!own || news.generation() <= *own || news.generation() < successor_.generation()) return;
+  if (verdict_of(news) != Verdict::kYield && split_.outlives(news.generation())) {
+    return split_.heard();
+  }
   if (successor() == nullptr) successor_.Clear();
   const bool is_new = news.generation() > successor_.generation();
   const bool advances = verdict_of(news) > verdict_of(successor_);
@@ -243,8 +320,13 @@ void Succession::learn(ca::Successor news) {
     successor_.set_generation(news.generation());
     successor_.set_address(news.address());
     successor_.clear_baseline();
+    successor_.clear_restored_at();
+    leading_since_.reset();
     log::warn("manager", "met a cluster that was forced or restored without us address={}",
               news.address());
+  }
+  if (news.has_restored_at() && !successor_.has_restored_at()) {
+    successor_.set_restored_at(news.restored_at());
   }
   if (advances) {
     successor_.set_verdict(news.verdict());
@@ -264,21 +346,57 @@ void Succession::learn(ca::Successor news) {
 
 void Succession::tick() {
   if (yielding_) return;
+  const bool is_split = split_.tick();
   if (successor() != nullptr) return deliberate();
-  if (split_reported_ && clock_.now() - *split_reported_ > kSplitReportLifetime) {
-    split_reported_.reset();
-  }
-  if (!split_reported_) health_.clear();
+  health_.clear();
+  moved_on_.clear();
+  no_quorum_since_ = no_leader_since_ = std::nullopt;
   if (generation()) {
-    // This file is from before the manager forced a cluster itself.
+    // This file is from before the manager forced a cluster itself, or went on.
     if (successor_.generation() != 0 && remove_file(successor_path(state_dir_)).ok()) {
       successor_.Clear();
     }
     if (!baselines_.rival().empty()) tell_rival();
   }
-  if (split_reported_ || successor_.generation() != 0 || !baselines_.rival().empty()) {
+  if (const std::optional<ca::Successor> restored = rival()) {
+    if (const auto address = HostPort::parse(restored->address())) ask(*address, true);
+  }
+  if (is_split || successor_.generation() != 0 || !baselines_.rival().empty()) {
     wake_in(kRivalPeriod);
   }
+}
+
+std::optional<UseSinceRestore> Succession::use_since_restore() const {
+  using enum UseSinceRestore::Workers;
+  if (!successor_.has_restored_at() || verdict_of(successor_) != Verdict::kUndecided ||
+      !replica_.is_leader() || is_paused()) {
+    return std::nullopt;
+  }
+  const WallTime restored{successor_.restored_at()};
+  const Instant since = leading_since_.value_or(clock_.now());
+  const WallTime written =
+      std::max(last_user_change(replica_.store()), replica_.last_undated_change());
+  UseSinceRestore out{kNone, written > restored, started_at_ < restored};
+  for (const Node* node : replica_.store().nodes()) {
+    if (node->spec.role != Role::kWorker) continue;
+    UseSinceRestore::Workers state = clock_.now() - since < kWorkerReturn ? kExpected : kGone;
+    if (const auto last = replica_.last_message(node->id)) {
+      state = *last > since ? kPresent : kSilent;
+    }
+    out.workers = std::max(out.workers, state);
+  }
+  return out;
+}
+
+void Succession::go_on() {
+  log::warn("manager", "going on beside a restored cluster address={}", successor_.address());
+  ca::Split split;
+  split.set_state(ca::Split::GOES_ON);
+  split.set_generation(successor_.generation());
+  split.set_address(successor_.address());
+  split_.begin(std::move(split));
+  split_.heard();
+  wake_in(Duration::zero());
 }
 
 void Succession::deliberate() {
@@ -289,6 +407,15 @@ void Succession::deliberate() {
   if (verdict_of(successor_) == Verdict::kHold) {
     return health_.raise(split_warning(replica_.store().node_name(replica_.self()),
                                        successor_.address(), successor_.changes()));
+  }
+  if (!replica_.is_leader()) {
+    leading_since_.reset();
+  } else if (!leading_since_) {
+    leading_since_ = clock_.now();
+  }
+  if (const std::optional<UseSinceRestore> use = use_since_restore()) {
+    if (decide({.use = use}) == Verdict::kGoOn) return go_on();
+    for (const Node* node : replica_.store().nodes()) replica_.probe_session(node->id);
   }
   const std::optional<QuorumView> quorum = ports_.quorum_without_leader();
   if (!quorum || !quorum->follower.empty()) {
@@ -314,11 +441,14 @@ void Succession::deliberate() {
 }
 
 void Succession::conclude(bool speaks_for_quorum) {
+  if (successor() == nullptr) return;
   const std::vector<std::string> changes = missing_from(successor_, replica_.store());
   Meeting meeting{verdict_of(successor_), speaks_for_quorum, !changes.empty()};
   if (no_quorum_since_) meeting.without_quorum = clock_.now() - *no_quorum_since_;
+  meeting.use = use_since_restore();
   const Verdict verdict = decide(meeting);
   if (verdict == meeting.known) return;
+  if (verdict == Verdict::kGoOn) return go_on();
   // A manager that gives up alone does not speak for the others, so it records no verdict.
   if (!speaks_for_quorum) return announce_and_yield({});
   ca::Successor decided = successor_;
@@ -328,14 +458,14 @@ void Succession::conclude(bool speaks_for_quorum) {
 }
 
 Status Succession::yield() {
-  if (!running_ || successor() == nullptr) {
+  std::optional<ca::Successor> decided = rival();
+  if (!running_ || !decided) {
     return conflict(
         "there is nothing to yield to, because this manager has not met a newer cluster: run this "
         "command on the manager that the cluster-split warning names");
   }
-  ca::Successor decided = successor_;
-  decided.set_verdict(ca::Successor::YIELD);
-  learn(std::move(decided));
+  decided->set_verdict(ca::Successor::YIELD);
+  learn(*std::move(decided));
   return ok_status();
 }
 
@@ -350,7 +480,9 @@ void Succession::announce_and_yield(const std::vector<Replica::Peer>& peers) {
     ports_.yield();
   };
   for (const Replica::Peer& peer : peers) send(peer.address.str(), &successor_, count_down);
-  count_down(grpc::Status::OK);
+  if (verdict_of(successor_) != Verdict::kYield) return count_down(grpc::Status::OK);
+  // The successor may have paused, or warn of the split.
+  send(successor_.address(), &successor_, count_down);
 }
 
 }  // namespace shoal::manager

@@ -4,7 +4,7 @@
 // As a former manager, it learns of its successor, tells its peers, stops changes, and carries out
 // the verdict (verdict.h). The file "successor" keeps that knowledge across restarts. As the
 // manager that forced or restored a cluster, it answers former managers from the file "baselines".
-// A lost or damaged file never makes a quorum yield.
+// A split that lasts is kept in split_tracker.h. A lost or damaged file never makes a quorum yield.
 //
 // Thread rule: strand.
 #pragma once
@@ -24,6 +24,7 @@
 #include "manager/api/replica.h"
 #include "manager/quorum.h"
 #include "manager/recovery/baseline.h"
+#include "manager/recovery/split_tracker.h"
 #include "manager/recovery/verdict.h"
 #include "proto/ca.pb.h"
 
@@ -52,7 +53,7 @@ class Succession {
   void start();
   void stop();
 
-  // Persists what the next generation starts from. If this manager has met a successor, the new
+  // Persists what the next generation starts from. If this manager has a rival(), the new
   // generation is the operator's choice, and everyone yields to it.
   Status record(const Store& store, const Baseline& baseline);
 
@@ -63,24 +64,36 @@ class Succession {
                 ca::CompareGenerationsResponse& response);
   // Carries out the operator's decision for the successor.
   Status yield();
+  // Ends a split whose other side no longer exists.
+  Status forget();
+  // This manager leaves the cluster. If it is the last one of a side, it tells the other side.
+  void take_leave(const std::function<void()>& done);
 
-  // Returns null unless this manager has met a later generation.
+  // Returns null unless this manager has met a later generation that supersedes it.
   const ca::Successor* successor() const;
+  // Returns the successor, or else the restored cluster beside which these managers go on.
+  std::optional<ca::Successor> rival() const;
+  bool is_paused() const { return split_.is(ca::Split::PAUSED); }
   // Returns whether the raft peer at `address` has answered as a manager of a later generation.
   bool has_moved_on(const std::string& address) const { return moved_on_.contains(address); }
-  // Refuses while there is a successor.
+  // Refuses while this side of a split accepts no changes.
   Status check_writable() const;
 
  private:
   std::optional<uint64_t> generation() const;
+  ca::CompareGenerationsRequest new_request() const;
+  void tell(const std::string& address, const ca::Split& split, const std::function<void()>& done);
   void send(const std::string& address, const ca::Successor* news,
             std::function<void(const grpc::Status&)> done);
   void learn(ca::Successor news);
   void tick();
   void deliberate();
+  std::optional<UseSinceRestore> use_since_restore() const;
+  void go_on();
   void conclude(bool speaks_for_quorum);
   void announce_and_yield(const std::vector<Replica::Peer>& peers);
   void tell_rival();
+  void drop_rival();
   bool may_announce(const Caller& caller) const;
   void wake_in(Duration delay);
   Status save_baselines() const;
@@ -93,11 +106,13 @@ class Succession {
   std::unique_ptr<Timer> timer_;
   ca::Baselines baselines_;
   ca::Successor successor_;
+  SplitTracker split_;
   std::set<std::string> asking_;  // addresses with a call in progress
   std::set<std::string> moved_on_;
   std::optional<Instant> no_quorum_since_;
   std::optional<Instant> no_leader_since_;  // No manager in reach has had one since then.
-  std::optional<Instant> split_reported_;   // by former managers that hold their state
+  std::optional<Instant> leading_since_;    // counted from the meeting at the earliest
+  WallTime started_at_;
   health::Source health_;
   health::Source rival_health_;
   bool running_ = false;

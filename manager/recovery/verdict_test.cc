@@ -24,6 +24,30 @@ TEST(Verdict, AManagerWithoutAQuorumYieldsAfterItsPatience) {
   }
 }
 
+TEST(Verdict, ManagersInUseGoOnBesideARestore) {
+  using enum UseSinceRestore::Workers;
+  const auto verdict = [](UseSinceRestore use, bool has_changes) {
+    return decide({.speaks_for_quorum = true, .has_changes = has_changes, .use = use});
+  };
+  for (const bool changes : {false, true}) {
+    const Verdict lost = changes ? Verdict::kHold : Verdict::kYield;
+    EXPECT_EQ(verdict({.workers = kPresent}, changes), Verdict::kGoOn);
+    EXPECT_EQ(verdict({.workers = kGone, .has_write = true}, changes), Verdict::kGoOn);
+    EXPECT_EQ(verdict({.workers = kNone, .ran_through = true}, changes), Verdict::kGoOn);
+    EXPECT_EQ(verdict({.workers = kExpected}, changes), Verdict::kUndecided);
+    EXPECT_EQ(verdict({.workers = kSilent}, changes), Verdict::kUndecided);
+    EXPECT_EQ(verdict({.workers = kGone, .ran_through = true}, changes), lost);
+    EXPECT_EQ(verdict({.workers = kNone}, changes), lost);
+  }
+}
+
+TEST(Verdict, OnlyAUsersChangeCountsAsUse) {
+  EXPECT_TRUE(is_undated_change(RemoveService{}));
+  EXPECT_TRUE(is_undated_change(UpdateNode{.spec = NodeSpec{}}));
+  EXPECT_FALSE(is_undated_change(UpdateNode{.status = NodeStatus{}}));
+  EXPECT_FALSE(is_undated_change(ChangeTasks{}));
+}
+
 TEST(Verdict, OnlyTheOperatorEndsAHold) {
   EXPECT_EQ(decide({.known = Verdict::kHold, .without_quorum = std::chrono::hours(1000)}),
             Verdict::kHold);

@@ -114,6 +114,7 @@ Result<std::vector<Object>> refounded(std::vector<Object> objects, const Refound
       has_cluster = true;
       cluster->generation = std::max(cluster->generation + 1, how.min_generation);
       generation = cluster->generation;
+      if (how.is_backup) cluster->restored_generation = generation;
       cluster->next_vni = jumped(cluster->next_vni, generation);
       cluster->version = how.index;
       if (!how.worker_secret.empty()) cluster->worker_secret = how.worker_secret;

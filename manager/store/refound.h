@@ -29,6 +29,7 @@ struct Refounding {
   // The secrets of the new join tokens. If they are empty, the tokens stay.
   std::string worker_secret{};
   std::string manager_secret{};
+  bool is_backup = false;
 };
 
 // kDataLoss when there is no cluster among the objects.

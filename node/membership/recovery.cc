@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/codec/shell_word.h"
+#include "base/types/format.h"
 
 namespace shoal::node::membership {
 namespace {
@@ -12,6 +13,33 @@ Result<manager::Cluster> cluster_in(const Snapshot& snapshot) {
     if (const auto* cluster = std::get_if<manager::Cluster>(&object)) return *cluster;
   }
   return data_loss("the backup does not contain a cluster");
+}
+
+// Each address costs a connection, and all are open together.
+constexpr size_t kMaxProbedNodes = 256;
+
+// Any worker may have been promoted since the backup, so the workers are asked too.
+Status check_cluster_is_lost(const Steps& steps, const ClusterId& cluster, const Snapshot& backup) {
+  const std::optional<manager::NodeAddresses> usual = former_manager(backup.objects, {});
+  std::vector<HostPort> addresses;
+  for (const manager::Object& object : backup.objects) {
+    const auto* const node = std::get_if<manager::Node>(&object);
+    if (node == nullptr) continue;
+    std::optional<HostPort> address = node->addresses.control;
+    if (!address && usual && usual->control && node->addresses.gossip) {
+      address = HostPort{node->addresses.gossip->ip, usual->control->port};
+    }
+    if (!address) continue;
+    addresses.insert(node->raft_id != 0 ? addresses.begin() : addresses.end(), *address);
+  }
+  addresses.resize(std::min(addresses.size(), kMaxProbedNodes));
+  const std::optional<HostPort> live = steps.daemon.find_live_manager(cluster, addresses);
+  if (!live) return steps.daemon.require_running();
+  return conflict(
+      format("the backup's cluster still has a leader, and its manager at {} answers, so a restore "
+             "would split it. To test the backup, use a host that cannot reach the cluster. To "
+             "replace the cluster's state, first stop shoald on all its managers",
+             live->str()));
 }
 
 Status check_restorable_in_place(Member& member, const manager::Cluster& cluster) {
@@ -170,6 +198,7 @@ Result<Restored> restore(
   Snapshot backup = SHOAL_TRY(read_backup());
   const manager::Cluster cluster = SHOAL_TRY(cluster_in(backup));
   if (!in_place) {
+    SHOAL_TRY(check_cluster_is_lost(steps, cluster.id, backup));
     SHOAL_TRY(
         member.found(SHOAL_TRY(plan_node(cluster, std::move(backup))), "the restored manager"));
   } else if (options.has_settings) {
@@ -177,6 +206,7 @@ Result<Restored> restore(
         "this node keeps its settings in a restore: only --advertise-addr can be given");
   } else {
     SHOAL_TRY(check_restorable_in_place(member, cluster));
+    SHOAL_TRY(check_cluster_is_lost(steps, cluster.id, backup));
     const Identity identity = SHOAL_TRY(plan_identity(member, options));
     // The backup has the CA key, which proves more than the unlock key.
     if (locked) SHOAL_TRY(member.local_manager().unlock(member.self(), "", [] {}));

@@ -27,7 +27,8 @@ std::optional<manager::NodeAddresses> former_manager(const std::vector<manager::
 
 Result<Identity> force_new_cluster(Member& member, const RecoveryOptions& options);
 
-// `plan_node` is called only on a host that is in no cluster.
+// Refuses while the backup's cluster has a leader. `plan_node` is called only on a host that is in
+// no cluster.
 Result<Restored> restore(
     Member& member, const RecoveryOptions& options, const Plan<Snapshot>& read_backup,
     const std::function<Result<Founding>(const manager::Cluster&, Snapshot)>& plan_node);

@@ -179,6 +179,9 @@ class DaemonSteps {
 
   virtual Status check_key(const Identity& identity) = 0;
   virtual bool is_trusted_by(const manager::Cluster& cluster, const Identity& identity) = 0;
+  // Returns one of `addresses` at which a manager of `cluster` has a leader.
+  virtual std::optional<HostPort> find_live_manager(const ClusterId& cluster,
+                                                    const std::vector<HostPort>& addresses) = 0;
   // Fails immediately if the current certificate has expired.
   virtual Result<Renewed> renew_certificate(const std::vector<HostPort>& managers) = 0;
   // Asks each manager once for a manager's certificate. The proof comes from `unlock_key`, or from

@@ -40,7 +40,7 @@ set(suites control_socket demotion dns_upstreams
     bugreport diagnosis doctor doctor_host flows metrics paths ui unhealthy why
     cni edge_policy fast_path floating floating_ip libnetwork multicast shared_resolver spoofing
     volume_plugins file_updates task_access task_features log_drivers labels beside_swarm
-    evictions withdrawals fixed_addresses ipv6_sysctl name_precedence policy_guide policy_pairs
+    evictions withdrawals fixed_addresses ipv6_sysctl name_precedence policy_guide policy_pairs trial_restore
     image_supply registries oci_runtime sites site_lines manager_addresses
     applications cluster_script port_forward read_only_socket schedules surroundings_search
     docker_agents maintenance node_removal partition gossip quickstart ledger one_writer second_project

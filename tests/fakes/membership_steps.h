@@ -394,6 +394,10 @@ class FakeDaemon final : public DiskSteps,
   bool is_trusted_by(const manager::Cluster& /*cluster*/, const Identity& /*identity*/) override {
     return true;
   }
+  std::optional<HostPort> find_live_manager(const ClusterId& /*cluster*/,
+                                            const std::vector<HostPort>& /*addresses*/) override {
+    return std::nullopt;
+  }
   Result<Renewed> renew_certificate(const std::vector<HostPort>& /*managers*/) override {
     SHOAL_TRY(wait("renew_certificate", Work::kRoleChange));
     if (!reachable()) return unavailable("no manager is reachable");

@@ -109,7 +109,10 @@ class KeepTheNewCluster(SplitTest):
         until = time.monotonic() + 2 * WORKER_PATIENCE
         while time.monotonic() < until:
             self.assertIsNone(self.leader_of("h4"))
+        self.lab("cut", "h1")
         self.lab("start", "h1")
+        remedy(self.lab, "h1", "cluster-split")  # It has heard nothing since its start.
+        self.lab("heal")
 
         self.choose("the new cluster's state")
         self.assert_one_cluster("h1", {"common", "new"})
@@ -154,7 +157,7 @@ class NothingNew(SplitTest):
 
 
 class Restored(SplitTest):
-    def test_a_quorum_keeps_what_is_newer_than_the_backup(self):
+    def test_a_quorum_with_a_worker_goes_on_until_it_yields(self):
         backup = Path(self.lab.env("h1")["STATE_DIR"]).parent / "cluster.bak"
         self.lab.shoal("h1", "backup", backup)
         self.create("h1", "former")
@@ -162,10 +165,15 @@ class Restored(SplitTest):
         self.lab.shoal("h1", "leave", "--force")
         self.lab.shoal("h1", "restore", backup, "--advertise-addr", self.lab.env("h1")["ADDRESS"])
         self.lab("heal")
-        self.assert_held()
+        remedy(self.lab, "h1", "cluster-split")
+        self.assertIn("cluster is split", self.try_create("h1", "refused").stderr)
+        self.create("h2", "later")
+        self.assertIn(self.leader_of("h4"), FORMER)
         self.choose("the new cluster's state")
         wait_until(lambda: all(self.leader_of(host) == "h1" for host in self.hosts[:4]),
                    "all follow h1", deadline=YIELD_SECONDS)
+        self.create("h1", "afterwards")
+        self.assertEqual(self.secrets("h1"), {"common", "afterwards"})
         self.assert_kept("h1", "left", {"common", "former"})
 
 
@@ -189,7 +197,8 @@ class PromotedAfterTheBackup(SplitTest):
         self.lab.shoal("h2", "node", "rm", "--force", "h1")
         self.lab("kill", "h2")
         self.lab.shoal("h1", "restore", backup, "--advertise-addr", self.address)
-        wait_until(lambda: self.leader_of("h4") == "h1", "h4 has moved", deadline=YIELD_SECONDS)
+        wait_until(lambda: self.leader_of("h3") == self.leader_of("h4") == "h1",
+                   "the workers have moved", deadline=YIELD_SECONDS)
         self.lab("start", "h2")
         advice = remedy(self.lab, "h2", "cluster-split")
         follow(self.lab, "h2", next(part for part in advice.split(". ") if "former" in part))

@@ -77,7 +77,7 @@ void Cluster::launch(HostIndex host) {
 void Cluster::run_daemon(HostIndex host) {
   Host& own = hosts_.at(host);
   own.daemon = std::make_unique<Daemon>(own.machine, network_, *own.process, own.data_plane,
-                                        std::bind_front(&Cluster::applied, this));
+                                        std::bind_front(&Cluster::applied, this, host));
   own.daemon->start([this, host, &own](const Status& started) {
     if (started) return;
     world_.trace(host_name(host), "the daemon exits: " + started.error().message);
@@ -103,7 +103,9 @@ void Cluster::unlock(HostIndex host) {
   });
 }
 
-void Cluster::applied(const manager::Store& store, const std::vector<manager::Change>& changes) {
+void Cluster::applied(HostIndex host, const manager::Store& store,
+                      const std::vector<manager::Change>& changes) {
+  if (disregarded_.contains(host)) return;
   generation_ = std::max(generation_, store.cluster()->generation);
   if (on_applied_) on_applied_(store, changes);
 }

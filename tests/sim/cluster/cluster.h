@@ -45,6 +45,8 @@ class Cluster {
   const DataPlane& data_plane(HostIndex host) const { return hosts_.at(host).data_plane; }
   // Every manager reports each entry that it applies.
   void watch_store(ManagerDaemon::OnApplied on_applied) { on_applied_ = std::move(on_applied); }
+  // What a manager on this host stores counts neither as the latest generation nor for the watcher.
+  void disregard(HostIndex host) { disregarded_.insert(host); }
 
   // Powers the host on if it is off. A locked manager gets its key within seconds, once
   // Machine::autolock is cleared. A daemon that cannot start is started again, as by systemd.
@@ -97,7 +99,8 @@ class Cluster {
   void launch(HostIndex host);
   void run_daemon(HostIndex host);
   void unlock(HostIndex host);
-  void applied(const manager::Store& store, const std::vector<manager::Change>& changes);
+  void applied(HostIndex host, const manager::Store& store,
+               const std::vector<manager::Change>& changes);
   void end_daemon(HostIndex host, bool power_failure);
 
   World& world_;
@@ -105,6 +108,7 @@ class Cluster {
   Network network_;
   std::deque<Host> hosts_;
   uint64_t generation_ = 0;
+  std::set<HostIndex> disregarded_;
   ManagerDaemon::OnApplied on_applied_;
 };
 

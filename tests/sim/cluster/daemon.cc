@@ -188,6 +188,24 @@ class Daemon::Steps final : public membership::WorkerSteps, public membership::D
   bool is_trusted_by(const manager::Cluster& cluster, const node::Identity& identity) override {
     return cluster.id == identity.cluster;
   }
+  // Like the survey of the quorum, this reads the managers directly.
+  std::optional<HostPort> find_live_manager(const ClusterId& /*cluster*/,
+                                            const std::vector<HostPort>& addresses) override {
+    const Network& network = context.network;
+    for (const HostPort& each : addresses) {
+      const std::optional<HostIndex> host = network.host_at(each.ip);
+      if (!host || !network.passes(machine_.index, *host, kClusterPort) ||
+          !network.passes(*host, machine_.index, kClusterPort)) {
+        continue;
+      }
+      const Network::Sockets& peer = network.host(*host);
+      if (peer.manager != nullptr && peer.cluster_port == each.port && peer.manager->generation() &&
+          peer.manager->raft_status().leader != 0) {
+        return each;
+      }
+    }
+    return std::nullopt;
+  }
   Result<node::Renewed> renew_certificate(const std::vector<HostPort>& managers) override {
     return cluster_sim::renew_certificate(context, managers);
   }
@@ -328,6 +346,7 @@ void Daemon::force_new_cluster(const Done& done) {
 
 // The operator names no ports.
 void Daemon::restore(membership::Snapshot backup, const Done& done) {
+  backup.is_backup = true;
   const auto plan_node = [&steps = *steps_](
                              const manager::Cluster& cluster,
                              membership::Snapshot from) -> Result<membership::Founding> {

@@ -45,6 +45,10 @@ class ManagerDaemon {
   const HostPort& address() const { return address_; }
   manager::Assembly& assembly() { return assembly_; }
   manager::Succession& succession() { return succession_; }
+  // Whether it is a former manager, or belongs to a restored cluster that waits for a choice.
+  bool is_set_aside(uint64_t latest) const {
+    return generation() < latest || succession_.is_paused();
+  }
   const manager::Store& store() const { return state_.store(); }
   std::optional<uint64_t> generation() const;
   bool is_leader() const { return assembly_.is_leader(); }

@@ -143,6 +143,7 @@ Status ManagerSteps::refound(const node::Identity& identity,
                              std::optional<membership::Snapshot> from) {
   std::optional<manager::Restoration> state;
   if (from) state = {std::move(from->objects), from->index, from->term, describe(identity)};
+  if (from) state->is_backup = from->is_backup;
   manager::RaftMemberFile member;
   context_.next_part();
   SHOAL_TRY(
@@ -193,14 +194,19 @@ Status ManagerSteps::leave() {
       done(answer ? CallAnswer(std::any()) : CallAnswer(answer.error()));
     });
   };
-  SHOAL_TRY(call_leader(context_, {{own().address()}, kRaftLeaveTimeout}, demote));
+  const CallAnswer left = call_leader(context_, {{own().address()}, kRaftLeaveTimeout}, demote);
+  if (!left) {
+    return context_.lifecycle.await("taking leave", kRaftLeaveTimeout, [&](const auto& done) {
+      own().succession().take_leave([done, error = left.error()] { done(error); });
+    });
+  }
   halt();
   return ok_status();
 }
 
 Status ManagerSteps::require_no_quorum() {
   const auto may_go_on = [this] {
-    return !own().runs_raft() || own().succession().successor() != nullptr ||
+    return !own().runs_raft() || own().succession().rival() ||
            std::ranges::count(own().assembly().driver()->members(), false, &raft::Member::learner) <
                2;
   };

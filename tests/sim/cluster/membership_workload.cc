@@ -96,6 +96,7 @@ class MembershipWorkload::Procedure {
         std::ignore = leave(host);
       }
     }
+    forget_split();
     for (const HostIndex host : hosts_where(&Procedure::is_unknown)) {
       if (leave(host)) std::ignore = join(host, Role::kWorker);
     }
@@ -338,6 +339,21 @@ class MembershipWorkload::Procedure {
     SHOAL_TRY(variant_ % 2 == 0 ? wait(user_.yield(*host)) : force_on(*host));
     thread_.poll(kPatience, 1s, [this] { return !former_leader(); });
     return ok_status();
+  }
+
+  // The former managers that paused the restored cluster may have ended without a word.
+  void forget_split() {
+    if (hosts_where(&Procedure::is_paused).empty()) return;
+    thread_.sleep(10s);
+    for (const HostIndex host : hosts_where(&Procedure::is_paused)) {
+      std::ignore = run(host, "forget the split", [](Daemon& daemon, const auto& done) {
+        ManagerDaemon* const own = daemon.manager();
+        done(own != nullptr ? own->succession().forget() : ok_status());
+      });
+    }
+  }
+  bool is_paused(HostIndex host) const {
+    return runs_manager(host) && cluster_.manager(host)->succession().is_paused();
   }
 
   // These nodes have left, or their hosts have lost their disks.

@@ -17,6 +17,7 @@ std::span<const Scenario> scenarios() {
              stalls_scenarios(),      placement_scenarios(),       schedule_scenarios(),
              waits_scenarios(),       whole_life_scenarios(),      withdrawal_scenarios(),
              witness_scenarios(),     network_updates_scenarios(), moves_scenarios(),
+             trial_scenarios(),
          }) {
       all.insert(all.end(), group.begin(), group.end());
     }

@@ -100,7 +100,7 @@ inline constexpr auto kExceptions = std::to_array<ExceptionRow>({
     {"unheard-address",
      "A recovered cluster allocates an address in use, of which no node in its reach had heard.",
      "Allocation must not wait for nodes that may never return."},
-    {"split-cluster", "Former managers have a quorum beside a forced or restored cluster.",
+    {"split-cluster", "Former managers have a quorum beside a recovered cluster, or paused it.",
      "Each side acts for the nodes that follow it, until one yields or the operator chooses."},
     {"no-known-address",
      "A member knows the current address of no manager, and of no reachable node with a session.",

@@ -211,7 +211,7 @@ void Truth::find_quorum() {
     const raft::RaftId id = cluster_.machine(index).manager_files.raft_id;
     if (std::ranges::count(voters_, id) > 0) voters.push_back(index);
     const ManagerDaemon* const each = cluster_.manager(index);
-    split |= each != nullptr && each->is_leader() && each->generation() < history_.generation();
+    split |= each != nullptr && each->is_leader() && each->is_set_aside(history_.generation());
   }
   split_.set(split, now());
   const auto has_majority = [&](HostIndex candidate) {

@@ -104,7 +104,7 @@ class Truth {
   // A working manager reaches a majority of working voters. It need not have been elected.
   const Period& quorum() const { return quorum_; }
   const Period& heavy_loss() const { return heavy_loss_; }
-  // A manager of an earlier generation leads.
+  // A manager of an earlier generation leads, or has paused the latest one.
   const Period& split() const { return split_; }
   // Returns the exception for either of these two, while it lasts.
   std::optional<Exception> disorder() const;

@@ -52,6 +52,7 @@ std::vector<Scenario> schedule_scenarios();
 std::vector<Scenario> sessions_scenarios();
 std::vector<Scenario> stalls_scenarios();
 std::vector<Scenario> placement_scenarios();
+std::vector<Scenario> trial_scenarios();
 std::vector<Scenario> waits_scenarios();
 std::vector<Scenario> whole_life_scenarios();
 std::vector<Scenario> withdrawal_scenarios();
