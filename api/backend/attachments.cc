@@ -5,6 +5,7 @@
 #include "api/backend/name_precedence.h"
 #include "base/types/error_reason.h"
 #include "manager/security/data_key.h"
+#include "model/container/compose_names.h"
 #include "model/container/ipv6_option.h"
 #include "model/ipam/address_space.h"
 #include "model/policy/networks.h"
@@ -277,6 +278,10 @@ void Attachments::attach(control::AttachRequest request, std::optional<worker::L
     Result<worker::AttachRequest> out = from_wire(request);
     if (!out) return done(out.error());
     out->claim = claim;
+    if (local) {
+      out->spec.driver_options.erase(manager::kComposeServiceOption);
+      out->spec.driver_options.erase(manager::kSingleHostOption);
+    }
     if (const Status found = resolve_endpoint(*out); !found) return done(found.error());
     if (const Status possible = worker::check_link_local(out->spec.link_local); !possible) {
       return done(possible.error());

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <tuple>
 
+#include "containers/endpoints/container_project.h"
 #include "containers/table/container.h"
 #include "model/container/ipv6_option.h"
 #include "model/spec/ipv6_sysctls.h"
@@ -85,6 +86,9 @@ control::AttachRequest request_of(const containers::Container& record, const Att
   request.mutable_spec()->mutable_names()->set_hostname(spec.hostname());
   request.mutable_spec()->clear_policy();
   if (record.has_policy()) *request.mutable_spec()->mutable_policy() = record.policy();
+  for (const auto& [key, value] : compose_options(spec)) {
+    (*request.mutable_spec()->mutable_driver_options())[key] = value;
+  }
   if (container_disables_ipv6(spec)) {
     auto& options = *request.mutable_spec()->mutable_driver_options();
     manager::append_disable_ipv6(options[manager::kEndpointSysctlsOption]);

@@ -1,6 +1,7 @@
 // Decides which stack or Compose project a container belongs to (model/container/project.h).
 #pragma once
 
+#include <map>
 #include <string>
 
 #include "containers/network/project_member.h"
@@ -14,6 +15,9 @@ void store_project(const std::string& project, containerd::Container& stored);
 // For a container that an older release created, the project is derived from `spec`.
 std::string stored_project(const containerd::Container& stored,
                            const containers::ContainerSpec& spec);
+
+// Returns the endpoint options of model/container/compose_names.h, which only overlays take.
+std::map<std::string, std::string> compose_options(const containers::ContainerSpec& spec);
 
 ProjectMember project_member(const containers::Container& record, const std::string& project);
 

@@ -14,6 +14,7 @@
 #include "containers/oci/image_platform.h"
 #include "containers/oci/systemd_slice.h"
 #include "model/port.h"
+#include "model/project_data.h"
 #include "model/quote.h"
 #include "model/settings/container_table.h"
 #include "model/spec/ipv6_sysctls.h"
@@ -403,6 +404,18 @@ Error start_error(const Error& error) {
                                     : ErrorReason::kStartDenied);
   }
   return out.because(says("is a directory") ? ErrorReason::kCommandIsDirectory : error.reason);
+}
+
+bool is_writable_storage(const containers::Mount& mount) {
+  if (mount.read_only()) return false;
+  if (mount.type() != "bind") return mount.type() == "volume";
+  // A placeholder binds its volumes, and the state directory may be anywhere.
+  return manager::is_data_path(mount.source()) ||
+         mount.source().find("/_data") != std::string::npos;
+}
+
+bool writes_storage(const containers::ContainerSpec& spec) {
+  return std::ranges::any_of(spec.mounts(), is_writable_storage);
 }
 
 }  // namespace shoal::worker

@@ -62,4 +62,8 @@ RestartPolicy policy_of(const containers::RestartPolicy& policy);
 // Why something did not start: what runc said, without the names of all who passed it on.
 Error start_error(const Error& error);
 
+// Read-only mounts, sockets and the system's own files are no storage.
+bool is_writable_storage(const containers::Mount& mount);
+bool writes_storage(const containers::ContainerSpec& spec);
+
 }  // namespace shoal::worker

@@ -12,24 +12,11 @@
 #include "containers/volumes/volumes.h"
 #include "containers/writers/writer_rules.h"
 #include "model/container/project.h"
-#include "model/project_data.h"
 #include "model/project_services.h"
 #include "model/services.h"
 
 namespace shoal::worker {
 namespace {
-
-bool is_writable_storage(const containers::Mount& mount) {
-  if (mount.read_only()) return false;
-  if (mount.type() != "bind") return mount.type() == "volume";
-  // A placeholder binds its volumes, and the state directory may be anywhere.
-  return manager::is_data_path(mount.source()) ||
-         mount.source().find("/_data") != std::string::npos;
-}
-
-bool writes_storage(const containers::ContainerSpec& spec) {
-  return std::ranges::any_of(spec.mounts(), is_writable_storage);
-}
 
 std::string storage_path_of(const containers::Mount& mount, const Volumes& volumes) {
   if (mount.type() == "bind") return bind_source_of(mount);

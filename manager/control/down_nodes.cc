@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "manager/control/queries.h"
+#include "model/container/compose_names.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager::control {
@@ -19,7 +20,9 @@ const Endpoint* conflicting_endpoint(const Store& store, const NetworkId& networ
   const std::vector<const Endpoint*> all = store.endpoints_of(network);
   const std::string name = folded(spec.name);
   for (const Endpoint* endpoint : all) {
-    if (folded(endpoint->spec.name) == name) return endpoint;
+    if (folded(endpoint->spec.name) == name && !are_compose_replicas(spec, endpoint->spec)) {
+      return endpoint;
+    }
   }
   for (const Ip& ip : spec.addresses) {
     for (const Endpoint* endpoint : all) {
@@ -63,8 +66,9 @@ Error advise_release(const Store& store, std::string_view network, const Endpoin
     return error;
   }
   const std::string node = store.node_name(holder->node_id);
+  const std::string name = has_per_host_name(holder->spec) ? holder->id.str() : holder->spec.name;
   error.message += "; node " + node + " is down, so run `shoal network disconnect --force " +
-                   (*found)->spec.name + " " + holder->spec.name +
+                   (*found)->spec.name + " " + name +
                    "` on a manager, or `shoal node rm " + node + "` if the node is gone for good";
   return error;
 }

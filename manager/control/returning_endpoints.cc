@@ -1,10 +1,12 @@
 #include "manager/control/returning_endpoints.h"
 
+#include <algorithm>
 #include <set>
 #include <string>
 #include <utility>
 
 #include "manager/control/down_nodes.h"
+#include "model/container/compose_names.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager::control {
@@ -18,6 +20,7 @@ Status check_no_new_owner(const Store& store, const AttachEndpoint& attach, Wall
   for (const Endpoint* other : store.endpoints_of(attach.network_id)) {
     const Service* const service = store.service(other->service_id);
     if (service == nullptr && other->node_id == attach.node_id) continue;
+    if (are_compose_replicas(attach.spec, other->spec)) continue;
     if ((service != nullptr ? service->created_at : other->created_at) <= since) continue;
     std::vector<std::string> theirs = other->spec.aliases;
     theirs.push_back(service != nullptr ? service->spec.name : other->spec.name);
@@ -32,13 +35,19 @@ Status check_no_new_owner(const Store& store, const AttachEndpoint& attach, Wall
 // A restored backup may list the same container under the ID that its host had before it joined
 // again. That node never reports, so until one does, its leases are no proof of another owner.
 const Endpoint* unconfirmed_namesake(const Store& store, std::string_view network,
-                                     const NodeId& node, const std::string& name) {
+                                     const NodeId& node, const EndpointSpec& spec) {
   const Result<const Network*> found = store.find_network(network);
   if (!found || store.recovering_nodes().empty()) return nullptr;
   for (const Endpoint* other : store.endpoints_of((*found)->id)) {
+    const auto holds = [other](const Ip& ip) {
+      return std::ranges::count(other->addresses, ip, &Prefix::ip) != 0;
+    };
+    if (are_compose_replicas(spec, other->spec) && std::ranges::none_of(spec.addresses, holds)) {
+      continue;
+    }
     const Node* const owner = store.node(other->node_id);
     if (owner != nullptr && owner->id != node && owner->recovery.awaited_since != WallTime() &&
-        folded(other->spec.name) == folded(name)) {
+        folded(other->spec.name) == folded(spec.name)) {
       return other;
     }
   }
@@ -53,7 +62,7 @@ Result<Command> attach_returning(const Store& store, EndpointId id, std::string_
   // A node that left without reaching a manager is still listed, and so are its leases.
   const Endpoint* old = store.endpoint(previous.replaces);
   if (old == nullptr && !previous.replaces.empty()) {
-    old = unconfirmed_namesake(store, network, node, spec.name);
+    old = unconfirmed_namesake(store, network, node, spec);
   }
   if (old != nullptr) {
     const std::string owner = old->node_id.str();

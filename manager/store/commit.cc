@@ -5,6 +5,7 @@
 #include "base/types/check.h"
 #include "manager/store/store.h"
 #include "model/bound_port.h"
+#include "model/container/compose_names.h"
 #include "model/rules/rules.h"
 #include "model/settings/service_labels.h"
 
@@ -22,6 +23,12 @@ void take_out(Index& index, const Key& key, const T& object) {
 template <typename Set, typename T>
 void add_near_end(Set& set, const T& object) {
   set.insert(set.end(), &object);
+}
+
+// No name has a space, which sorts before all characters of names.
+std::string name_key_of(const Endpoint& endpoint) {
+  if (!has_per_host_name(endpoint.spec)) return endpoint.spec.name;
+  return endpoint.spec.name + " " + endpoint.node_id.str();
 }
 
 }  // namespace
@@ -107,11 +114,11 @@ void Store::put(const Endpoint& endpoint) {
 }
 
 bool Store::index_name(NetworkState& state, const Endpoint& endpoint) {
-  const std::string& name = endpoint.spec.name;
-  const auto named = state.endpoints.emplace_hint(state.endpoints.end(), name, &endpoint);
+  const auto named =
+      state.endpoints.emplace_hint(state.endpoints.end(), name_key_of(endpoint), &endpoint);
   if (named->second != &endpoint) return false;
-  if (std::string lower = folded(name); lower != name) {
-    state.capitalized.emplace(std::move(lower), &endpoint);
+  if (std::string lower = folded(endpoint.spec.name); lower != named->first) {
+    state.by_folded_name.emplace(std::move(lower), &endpoint);
   }
   add_near_end(endpoint_names_, endpoint);
   return true;
@@ -129,11 +136,11 @@ void Store::index_owners(const Endpoint& endpoint) {
 void Store::erase(const Endpoint& endpoint) {
   NetworkState& state = state_of(endpoint.network_id);
   for (const Prefix& address : endpoint.addresses) state.addresses.release(address.ip);
-  state.endpoints.erase(endpoint.spec.name);
-  const auto [first, last] = state.capitalized.equal_range(folded(endpoint.spec.name));
+  state.endpoints.erase(name_key_of(endpoint));
+  const auto [first, last] = state.by_folded_name.equal_range(folded(endpoint.spec.name));
   const auto own =
       std::find_if(first, last, [&](const auto& item) { return item.second->id == endpoint.id; });
-  if (own != last) state.capitalized.erase(own);
+  if (own != last) state.by_folded_name.erase(own);
   state.macs.erase(endpoint.mac);
   endpoint_names_.erase(&endpoint);
   if (endpoint.is_vip()) {

@@ -2,8 +2,11 @@
 
 #include "base/ports/ports.h"
 #include "base/types/error_reason.h"
+#include "base/types/format.h"
 #include "manager/store/name_holder.h"
 #include "manager/store/store.h"
+#include "model/cluster_version.h"
+#include "model/container/compose_names.h"
 #include "model/container/long_names.h"
 #include "model/ingress.h"
 #include "model/rules/rules.h"
@@ -30,7 +33,7 @@ Status Store::check_attach(const AttachEndpoint& op, const NetworkState*& state)
     return not_found("no such node: " + printable(op.node_id.str()));
   }
   SHOAL_TRY(check_endpoint_spec(op.spec));
-  SHOAL_TRY(check_name_is_free(*state, op.spec.name, op.id));
+  SHOAL_TRY(check_name_is_free(*state, op.spec, op.node_id, op.id));
   if (!op.spec.mac || !state->macs.contains(*op.spec.mac)) return ok_status();
   for (const auto& [name, other] : state->endpoints) {
     if (other->mac != *op.spec.mac) continue;
@@ -41,15 +44,52 @@ Status Store::check_attach(const AttachEndpoint& op, const NetworkState*& state)
   return already_exists("MAC address " + op.spec.mac->str() + " is already used: choose another");
 }
 
+// One name must not lead to two sets of data, whatever numbers the service's containers have.
+Status Store::check_single_host(const NetworkState& state, const EndpointSpec& spec,
+                                const NodeId& node) const {
+  const std::string_view service = compose_service_of(spec);
+  if (service.empty()) return ok_status();
+  for (const std::string& prefix : generated_name_prefixes(service)) {
+    for (auto it = state.endpoints.lower_bound(prefix);
+         it != state.endpoints.end() && it->first.starts_with(prefix); ++it) {
+      const Endpoint& other = *it->second;
+      if (other.node_id == node || compose_service_of(other.spec) != service ||
+          are_compose_replicas(spec, other.spec)) {
+        continue;
+      }
+      return already_exists(format(
+          "endpoint \"{}\" already exists on network \"{}\" ({}), and its Compose service has a "
+          "writable volume or bind, so its name would lead to two sets of data: stop the service "
+          "there, or give it the label {}=true on both hosts and run `shoal compose up -d` there "
+          "first",
+          other.spec.name, state.network.spec.name, place_of(other), kMultiHostLabel));
+    }
+  }
+  return ok_status();
+}
+
 // A long name may be held under its abbreviation, from the time before all managers accepted it.
-Status Store::check_name_is_free(const NetworkState& state, const std::string& name,
-                                 const EndpointId& self) const {
-  for (const std::string& form : {name, short_form_of(name)}) {
-    const Endpoint* const other = name_holder(state, form, self);
+Status Store::check_name_is_free(const NetworkState& state, const EndpointSpec& spec,
+                                 const NodeId& node, const EndpointId& self) const {
+  // Managers of 0.6.0 apply the same entry, and know only unique names.
+  const bool may_share = cluster_->cluster_version >= std::to_underlying(ClusterVersion::k0_7);
+  if (may_share) SHOAL_TRY(check_single_host(state, spec, node));
+  const auto counts = [&](const Endpoint& other) {
+    return other.id != self &&
+           (!may_share || other.node_id == node || !are_compose_replicas(spec, other.spec));
+  };
+  for (const std::string& form : {spec.name, short_form_of(spec.name)}) {
+    const Endpoint* const other = name_holder(state, form, counts);
     if (other == nullptr) continue;
-    return already_exists("endpoint \"" + other->spec.name + "\" already exists on network \"" +
-                          state.network.spec.name + "\" (" + place_of(*other) +
-                          "): choose another name, or detach that endpoint first");
+    const char* remedy = "choose another name, or detach that endpoint first";
+    if (has_per_host_name(spec) && !other->is_vip() && other->node_id != node) {
+      remedy = may_share ? "if it is of the same Compose project and was started by Shoal 0.6, "
+                           "stop and start it; otherwise rename the project"
+                         : "upgrade all nodes to Shoal 0.7, or rename the Compose project";
+    }
+    return already_exists(format("endpoint \"{}\" already exists on network \"{}\" ({}): {}",
+                                 other->spec.name, state.network.spec.name, place_of(*other),
+                                 remedy));
   }
   return ok_status();
 }
@@ -64,9 +104,9 @@ Result<Store::Plan> Store::plan(const RenameEndpoint& op, const Context& context
   }
   if (found->spec.name == op.name) return Plan{*found, {}};
   SHOAL_TRY(check_endpoint_name(op.name));
-  SHOAL_TRY(check_name_is_free(state, op.name, op.id));
   Endpoint renamed = *found;
   renamed.spec.name = op.name;
+  SHOAL_TRY(check_name_is_free(state, renamed.spec, op.node_id, op.id));
   renamed.version = context.index;
   // The indexes know an endpoint by its name. Its addresses are not quarantined in between.
   return Plan{renamed, {{*found, true}, {renamed, false}}};

@@ -140,7 +140,7 @@ Error Store::in_use(const NetworkState& state) const {
   size_t named = 0;
   for (const auto& [name, endpoint] : state.endpoints) {
     if (named++ == kNamedInRefusal) break;
-    names += (names.empty() ? "" : ", ") + name + " (" + place_of(*endpoint) + ")";
+    names += (names.empty() ? "" : ", ") + endpoint->spec.name + " (" + place_of(*endpoint) + ")";
   }
   if (state.endpoints.size() > kNamedInRefusal) {
     names += " and " + std::to_string(state.endpoints.size() - kNamedInRefusal) + " more";

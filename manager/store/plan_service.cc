@@ -273,7 +273,8 @@ Status Store::plan_vips(const Service& service, const Context& context, Plan& pl
     const NetworkState& state = *find_state(id);
     // Published ports work without a virtual IP, so the lack of one is no reason to refuse.
     const bool optional = id == ingress_;
-    if (const Endpoint* const other = name_holder(state, service.spec.name, EndpointId())) {
+    const auto any = [](const Endpoint&) { return true; };
+    if (const Endpoint* const other = name_holder(state, service.spec.name, any)) {
       if (optional) continue;
       return already_exists(
           "endpoint \"" + other->spec.name + "\" already exists on network \"" +

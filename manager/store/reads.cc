@@ -106,16 +106,25 @@ Result<const Endpoint*> Store::find_endpoint(const NetworkId& network_id,
     const auto state = networks_.find(network_id);
     if (state == networks_.end()) return not_found("no such network: " + network_id.str());
     const auto it = state->second.endpoints.find(name);
-    if (it != state->second.endpoints.end()) return it->second;
-  } else {
-    for (auto it = endpoint_names_.lower_bound(text);
-         it != endpoint_names_.end() && (*it)->spec.name == name && named.size() <= kNamedInRefusal;
-         ++it) {
-      // A service's name means its virtual IP on a network of its own.
-      if (!(*it)->is_vip() || (*it)->network_id != ingress_) named.push_back(*it);
-    }
+    if (it != state->second.endpoints.end() && it->second->spec.name == name) return it->second;
+  }
+  for (auto it = endpoint_names_.lower_bound(text);
+       it != endpoint_names_.end() && (*it)->spec.name == name && named.size() <= kNamedInRefusal;
+       ++it) {
+    // A service's name means its virtual IP on a network of its own.
+    if (fits(**it) && (!(*it)->is_vip() || (*it)->network_id != ingress_)) named.push_back(*it);
   }
   if (named.size() == 1) return named.front();
+  const auto on_first_network = [&](const Endpoint* each) {
+    return each->network_id == named.front()->network_id;
+  };
+  if (named.size() > 1 && std::ranges::all_of(named, on_first_network)) {
+    const auto place = [this](const Endpoint* each) {
+      return each->id.str() + " on " + place_of(*each);
+    };
+    return conflict("endpoint " + printable(text) + " is ambiguous: use an ID, such as " +
+                    join(named | std::views::take(kNamedInRefusal), " or ", place));
+  }
   if (named.size() > 1) {
     std::string names;
     for (size_t i = 0; i < named.size() && i < kNamedInRefusal; ++i) {

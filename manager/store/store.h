@@ -177,10 +177,10 @@ class Store {
     explicit NetworkState(Network n) : network(std::move(n)), addresses(network) {}
     Network network;
     AddressSpace addresses;
-    std::map<std::string, const Endpoint*> endpoints;  // by name
-    // The endpoints whose names have capitals, by the name in lower case, as DNS compares it.
-    // Several share a key only if an earlier version accepted them.
-    std::multimap<std::string, const Endpoint*> capitalized;
+    // By name. The node's ID follows a name that is unique only on its host.
+    std::map<std::string, const Endpoint*> endpoints;
+    // By the name in lower case, as DNS compares it, unless that is the key in `endpoints`.
+    std::multimap<std::string, const Endpoint*> by_folded_name;
     std::unordered_set<Mac> macs;
     std::set<ServiceId> services;  // whose tasks are to be on it
   };
@@ -290,8 +290,10 @@ class Store {
   Plan plan_again(const HandledRequest& handled, const Operation& operation) const;
   void remember_removal(const std::string& request, const NetworkId& id, uint64_t index,
                         std::vector<Change>& changes) const;
-  Status check_name_is_free(const NetworkState& state, const std::string& name,
+  Status check_name_is_free(const NetworkState& state, const EndpointSpec& spec, const NodeId& node,
                             const EndpointId& self) const;
+  Status check_single_host(const NetworkState& state, const EndpointSpec& spec,
+                           const NodeId& node) const;
   // Returns the networks on which the operation may allocate addresses.
   std::vector<const NetworkState*> allocating_networks(const Operation& operation) const;
   Status check_attach(const AttachEndpoint& op, const NetworkState*& state) const;

@@ -17,6 +17,10 @@ inline constexpr char kComposeProjectLabel[] = "com.docker.compose.project";
 inline constexpr std::string_view kProjectTagPrefix = ".project.";
 // A service's record has one such tag for each name in its label shoal.reserved-names.
 inline constexpr std::string_view kReservedNameTagPrefix = ".reserved.";
+// The tag of an endpoint whose name is unique only on its host (compose_names.h).
+inline constexpr std::string_view kPerHostTag = ".per-host";
+// A host reserves such a name of its own containers with this prefix, also while they are stopped.
+inline constexpr std::string_view kOwnNamePrefix = ".host.";
 
 // Returns the project that the label `key` names, or "". A hash stands in for an unusual value.
 template <typename Labels>

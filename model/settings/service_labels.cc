@@ -6,6 +6,7 @@
 
 #include "base/types/number.h"
 #include "base/types/strings.h"
+#include "model/container/compose_names.h"
 #include "model/container/long_names.h"
 #include "model/near_miss.h"
 #include "model/placement/runtime.h"
@@ -428,7 +429,11 @@ std::vector<LabelProblem> find_container_label_problems(const Labels& labels) {
   for (const Label& label : labels) {
     const std::string& key = label.first;
     const bool known = find_label_row(key) != nullptr;
-    if (!is_like_policy_key(key)) {
+    if (key == kMultiHostLabel) {
+      if (label.second == "true" || label.second == "false") continue;
+      out.push_back({"invalid value \"" + printable(label.second) + "\" for label " + key,
+                     "use true or false", false});
+    } else if (!is_like_policy_key(key)) {
       if (!known) continue;
       out.push_back({"label " + key + " has no effect on a standalone container",
                      "set it on a service", false});

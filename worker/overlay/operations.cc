@@ -3,6 +3,7 @@
 #include <algorithm>
 
 #include "base/types/number.h"
+#include "model/container/compose_names.h"
 #include "model/container/project.h"
 #include "vxlan/netlink/ipv6_support.h"
 #include "worker/host/drivers/endpoint_options.h"
@@ -19,7 +20,10 @@ EndpointRecord record_of(const Attachment& attachment, const Ip& vtep) {
   EndpointRecord out;
   out.name = attachment.endpoint.spec.name;
   out.aliases = further_names(attachment.endpoint.spec);
-  // The tag comes first, because a record that is too large loses its last aliases.
+  // The tags come first, because a record that is too large loses its last aliases.
+  if (manager::has_per_host_name(attachment.endpoint.spec)) {
+    out.aliases.emplace(out.aliases.begin(), kPerHostTag);
+  }
   if (!attachment.project.empty()) {
     out.aliases.insert(out.aliases.begin(), project_tag(attachment.project));
   }

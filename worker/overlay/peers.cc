@@ -83,6 +83,11 @@ bool Peers::upsert(const NetworkId& network, const std::string& network_name,
   // A container that is recreated must not share its name with its predecessor.
   for (const Place& old : hidden_with(current.record.name)) {
     if (old.first != network || current.loses) continue;
+    const Known& hidden = table.endpoints.at(old.second);
+    if (hidden.owner != owner && std::ranges::contains(hidden.record.aliases, kPerHostTag) &&
+        std::ranges::contains(current.record.aliases, kPerHostTag)) {
+      continue;
+    }
     names_.remove(network, old.second);
     table.endpoints.at(old.second).superseded = true;
   }

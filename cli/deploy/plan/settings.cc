@@ -9,6 +9,7 @@
 #include "base/types/strings.h"
 #include "cli/deploy/plan/draft.h"
 #include "cli/deploy/plan/proxies.h"
+#include "model/container/compose_names.h"
 #include "model/container/project.h"
 #include "model/project_services.h"
 #include "model/settings/access_flags.h"
@@ -263,6 +264,7 @@ void translate_labels(Draft& draft) {
   Value& spec = draft.service.spec;
   const std::string container_labels = format("{}.Labels", kContainerPath);
   for (const auto& [key, value] : members_at(draft.source, "labels")) {
+    if (key == manager::kMultiHostLabel) continue;  // A service has its own rules for data.
     const bool of_service = key.starts_with("shoal.") || key.starts_with("traefik.");
     put_entry(spec, of_service ? "Labels" : container_labels, key, value.text());
   }
