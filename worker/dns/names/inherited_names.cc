@@ -2,17 +2,7 @@
 
 #include <algorithm>
 
-#include "model/container/project.h"
-
 namespace shoal::worker::dns {
-
-std::string_view owner_tag_of(const NameEntry& entry) {
-  const std::string prefix = owner_tag(NodeId());
-  for (const std::string& alias : entry.aliases) {
-    if (alias.starts_with(prefix)) return alias;
-  }
-  return {};
-}
 
 InheritedNames::InheritedNames(std::vector<NameChange> contents) {
   for (NameChange& change : contents) {
@@ -46,8 +36,7 @@ void InheritedNames::follow(const NameChange& change, std::vector<NameChange>& r
       if (network != entry.network || name != entry.name) break;
       const auto old = inherited.find(key);
       if (old == inherited.end() || old->second.service != entry.service) continue;
-      if (std::ranges::contains(old->second.aliases, kPerHostTag) &&
-          std::ranges::contains(entry.aliases, kPerHostTag) &&
+      if (is_per_host(old->second) && is_per_host(entry) &&
           owner_tag_of(old->second) != owner_tag_of(entry)) {
         continue;
       }

@@ -14,14 +14,10 @@
 #include <utility>
 #include <vector>
 
+#include "worker/dns/names/entry_kinds.h"
 #include "worker/dns/names/name_table.h"
 
 namespace shoal::worker::dns {
-
-// An entry of another node has this among its aliases. It is no DNS name, so no release serves it.
-inline std::string owner_tag(const NodeId& node) { return ".node." + node.str(); }
-// Returns "" for an entry of this node.
-std::string_view owner_tag_of(const NameEntry& entry);
 
 class InheritedNames {
  public:

@@ -1,11 +1,14 @@
 #include "worker/dns/names/name_table.h"
 
 #include <algorithm>
+#include <ranges>
 #include <set>
 
 #include "base/ports/ports.h"
 #include "base/types/strings.h"
+#include "model/container/project.h"
 #include "worker/dns/names/address_set.h"
+#include "worker/dns/names/entry_kinds.h"
 
 namespace shoal::worker::dns {
 namespace {
@@ -25,13 +28,15 @@ struct Bucket {
   std::set<const NameEntry*> entries;
   size_t services = 0;  // of the entries
   size_t tasks = 0;
+  size_t namesakes = 0;
 };
 
-// Returns the addresses of the entries that are not tasks.
-Bucket without_tasks(const Bucket& bucket) {
+// Returns the addresses of the entries that `hides` does not select.
+template <typename Predicate>
+Bucket bucket_without(const Bucket& bucket, Predicate hides) {
   Bucket out;
   for (const NameEntry* entry : bucket.entries) {
-    if (is_task_entry(*entry)) continue;
+    if (hides(*entry)) continue;
     for (const Ip& ip : entry->ips) (ip.is_v4() ? out.v4 : out.v6).add(ip);
   }
   return out;
@@ -60,8 +65,9 @@ void shuffle(std::vector<Ip>& addresses, uint64_t random) {
 }
 
 void add_to_index(TextMap<Bucket>& index, const NameEntry& entry) {
-  for (std::string& name : index_names(entry)) {
-    Bucket& bucket = index[std::move(name)];
+  for (const std::string& name : index_names(entry)) {
+    Bucket& bucket = index[name];
+    if (is_namesake(entry, name)) ++bucket.namesakes;
     bucket.entries.insert(&entry);
     if (!entry.service.empty()) ++bucket.services;
     if (is_task_entry(entry)) ++bucket.tasks;
@@ -75,6 +81,7 @@ void remove_from_index(TextMap<Bucket>& index, const NameEntry& entry) {
     bucket->second.entries.erase(&entry);
     if (!entry.service.empty()) --bucket->second.services;
     if (is_task_entry(entry)) --bucket->second.tasks;
+    if (is_namesake(entry, name)) --bucket->second.namesakes;
     if (bucket->second.entries.empty()) {
       index.erase(bucket);
       continue;
@@ -109,6 +116,16 @@ bool is_task_entry(const NameEntry& entry) {
 // By project, and then by holder. Each holder has pairs of a network and a name, in lower case.
 struct NameTable::Reservations {
   TextMap<TextMap<std::vector<std::pair<std::string, std::string>>>> projects;
+
+  bool has_own_container(std::string_view name) const {
+    const std::string reserved = std::string(kOwnNamePrefix).append(name);
+    for (const auto& [project, holders] : projects) {
+      for (const auto& [holder, names] : holders) {
+        if (std::ranges::contains(names | std::views::values, reserved)) return true;
+      }
+    }
+    return false;
+  }
 };
 
 struct NameTable::Network {
@@ -116,6 +133,7 @@ struct NameTable::Network {
   std::string name;  // as given
   std::string key;   // lower case
   bool by_link_only = false;
+  const Reservations* reservations = nullptr;  // the table's
   TextMap<NameEntry> entries;
   TextMap<Bucket> by_name;
   TextMap<TextMap<Bucket>> by_project;                          // and then by name
@@ -191,7 +209,10 @@ void NameTable::Network::find(std::string_view wanted, std::string_view project,
   if (bucket == nullptr) return;
   Bucket others;
   if (bucket->tasks > 0 && (of_service || bucket->services > 0)) {
-    others = without_tasks(*bucket);
+    others = bucket_without(*bucket, is_task_entry);
+    bucket = &others;
+  } else if (bucket->namesakes > 0 && reservations->has_own_container(wanted)) {
+    others = bucket_without(*bucket, [&](const auto& each) { return is_namesake(each, wanted); });
     bucket = &others;
   }
   // Both families together: each keeps a half, so that neither crowds the other out.
@@ -211,6 +232,7 @@ void NameTable::upsert(NameEntry entry) {
   auto& network = networks_[entry.network];
   if (!network) network = std::make_unique<Network>();
   network->id = entry.network;
+  network->reservations = reservations_.get();
   if (network->name != entry.network_name) {
     network->name = entry.network_name;
     network->key = to_lowercase(entry.network_name);

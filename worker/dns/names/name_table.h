@@ -7,6 +7,7 @@
 //   2. `<name>.<network>`, at every split point from the right (dots are legal in both).
 // If the asker's project has the name on one of those networks, only that project's entries count.
 // If a service has the name, tasks with that hostname do not count, as they may be unhealthy.
+// If this host has a container with a per-host name, other hosts' containers with it do not count.
 // A name that exists without an address of the family is kNoData: answered empty, never forwarded.
 // Nothing of a network the asker is not attached to is ever told.
 //
