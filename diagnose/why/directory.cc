@@ -97,6 +97,8 @@ Result<std::string> Directory::find_node(const std::string& reference) const {
       ids.push_back(each.id());
     }
   }
+  const auto is_down_node = [this](const std::string& id) { return down_.contains(id); };
+  if (named && !std::ranges::all_of(ids, is_down_node)) std::erase_if(ids, is_down_node);
   if (ids.size() == 1) return ids.front();
   if (!ids.empty()) {
     return invalid_argument("node " + quote_input(reference) +

@@ -287,7 +287,8 @@ void ClusterApi::update_node(const CallPtr& call, StatusDone done) {
   replica_.read([this, call, wanted, done, answer, apply_rest](const Status& status) {
     if (!status) return done(status);
     const auto& name = request_of<shoal::control::UpdateNodeRequest>(*call).node();
-    const auto node = control::inspect_node(replica_.store(), name, call->self_or(replica_.self()));
+    const auto node = control::inspect_node(replica_.store(), name, call->self_or(replica_.self()),
+                                            Store::DownNamesakes::kManagers);
     if (!node) return done(node.error());
     if (node->spec.role != Role::kManager) return apply_rest(wanted);
     const uint64_t expected =
@@ -312,7 +313,8 @@ void ClusterApi::remove_node(const CallPtr& call, bool retry, StatusDone done) {
   replica_.read([this, call, retry, done](const Status& status) {
     if (!status) return done(status);
     const auto& name = request_of<shoal::control::RemoveNodeRequest>(*call).node();
-    const auto node = control::inspect_node(replica_.store(), name, call->self_or(replica_.self()));
+    const auto node = control::inspect_node(replica_.store(), name, call->self_or(replica_.self()),
+                                            Store::DownNamesakes::kAll);
     if (!node || node->spec.role != Role::kManager || replica_.store().manager_count() == 1) {
       return remove_worker(call, retry, done);
     }
@@ -332,7 +334,8 @@ void ClusterApi::remove_worker(const CallPtr& call, bool retry, StatusDone done)
     const auto& request = request_of<shoal::control::RemoveNodeRequest>(*call);
     const Store& store = replica_.store();
     const NodeId self = call->self_or(replica_.self());
-    const Node node = SHOAL_TRY(control::inspect_node(store, request.node(), self));
+    const Node node =
+        SHOAL_TRY(control::inspect_node(store, request.node(), self, Store::DownNamesakes::kAll));
     if (!request.force()) SHOAL_TRY(control::check_no_writer(store, node, summarize_container));
     return control::remove_node(store, request.node(), self, request.force(), draw());
   };

@@ -306,7 +306,7 @@ Result<Command> update_node(const Store& store, std::string_view node, const Nod
 
 Result<Command> remove_node(const Store& store, std::string_view node, const NodeId& self,
                             bool force, Draw draw) {
-  const Node found = SHOAL_TRY(inspect_node(store, node, self));
+  const Node found = SHOAL_TRY(inspect_node(store, node, self, Store::DownNamesakes::kAll));
   return propose(store, RemoveNode{found.id, force}, draw);
 }
 

@@ -50,8 +50,9 @@ std::vector<HostRoute> host_routes(const Store& store) {
   return result;
 }
 
-Result<Node> inspect_node(const Store& store, std::string_view node, const NodeId& self) {
-  if (node != "self") return *SHOAL_TRY(store.find_node(node));
+Result<Node> inspect_node(const Store& store, std::string_view node, const NodeId& self,
+                          Store::DownNamesakes counted) {
+  if (node != "self") return *SHOAL_TRY(store.find_node(node, counted));
   const Node* found = store.node(self);
   if (found == nullptr) return not_found("no such node: " + self.str());
   return *found;

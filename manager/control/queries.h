@@ -31,6 +31,7 @@ std::vector<Node> list_nodes(const Store& store);
 // What the nodes told of their hosts, for create_network.
 std::vector<HostRoute> host_routes(const Store& store);
 // "self" is `self`.
-Result<Node> inspect_node(const Store& store, std::string_view node, const NodeId& self);
+Result<Node> inspect_node(const Store& store, std::string_view node, const NodeId& self,
+                          Store::DownNamesakes counted = Store::DownNamesakes::kNone);
 
 }  // namespace shoal::manager::control

@@ -132,7 +132,7 @@ std::string steps_to_reopen(const Store& store, const Node& node) {
 
 std::string node_argument(const Store& store, const Node& node) {
   const std::string& name = node.description.hostname;
-  const Result<const Node*> found = store.find_node(name);
+  const Result<const Node*> found = store.find_node(name, Store::DownNamesakes::kAll);
   const bool plain = as_shell_word(name) == name && !name.starts_with('-') && name != "self";
   return plain && found && *found == &node ? name : node.id.str();
 }

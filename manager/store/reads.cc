@@ -220,21 +220,26 @@ const Node* Store::node(const NodeId& id) const {
   return it == nodes_.end() ? nullptr : &it->second;
 }
 
-Result<const Node*> Store::find_node(std::string_view text) const {
+Result<const Node*> Store::find_node(std::string_view text, DownNamesakes counted) const {
   const std::string name(text);
   if (const Node* exact = node(NodeId(name))) return exact;
   std::vector<const Node*> named;
   for (auto it = hostnames_.lower_bound({name, NodeId()});
-       !name.empty() && it != hostnames_.end() && it->first == name &&
-       named.size() <= kNamedInRefusal;
-       ++it) {
+       !name.empty() && it != hostnames_.end() && it->first == name; ++it) {
     named.push_back(node(it->second));
+  }
+  const auto is_down = [](const Node* each) { return each->status.state == NodeState::kDown; };
+  if (counted != DownNamesakes::kAll && !std::ranges::all_of(named, is_down)) {
+    std::erase_if(named, [&](const Node* each) {
+      return is_down(each) &&
+             (counted == DownNamesakes::kNone || each->spec.role != Role::kManager);
+    });
   }
   if (named.size() == 1) return named.front();
   if (named.size() > 1) {
     std::string ids;
     for (size_t i = 0; i < named.size() && i < kNamedInRefusal; ++i) {
-      ids += (ids.empty() ? "" : ", ") + named[i]->id.str();
+      ids += (ids.empty() ? "" : ", ") + named[i]->id.str() + (is_down(named[i]) ? " (down)" : "");
     }
     return conflict("node " + printable(text) + " is ambiguous: " + ids +
                     (named.size() > kNamedInRefusal ? " and more" : "") +

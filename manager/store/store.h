@@ -142,7 +142,11 @@ class Store {
 
   const Node* node(const NodeId& id) const;
   // By id, then unique hostname, then unique prefix of an id. kNotFound, kConflict (ambiguous).
-  Result<const Node*> find_node(std::string_view text) const;
+  // A host that joined again leaves a down node with its hostname. `counted` says which of those
+  // make the hostname ambiguous, for a command that may be meant for them.
+  enum class DownNamesakes { kNone, kManagers, kAll };
+  Result<const Node*> find_node(std::string_view text,
+                                DownNamesakes counted = DownNamesakes::kNone) const;
   std::vector<const Node*> nodes() const;  // by id
   // The last reports of the nodes that have any copy.
   const std::map<NodeId, NodeCopies>& node_copies() const { return node_copies_; }

@@ -70,7 +70,8 @@ Status update_node(Exchange& exchange) {
 
 Status remove_node(Exchange& exchange) {
   control::RemoveNodeRequest request;
-  request.set_node(SHOAL_TRY(find_node(exchange)).id());
+  SHOAL_TRY(find_node(exchange));
+  request.set_node(exchange.id());  // A lookup passes over a down node that has this hostname too.
   request.set_force(exchange.query_bool("force"));
   SHOAL_TRY(exchange.call(rpc::kRemoveNode, request));
   return exchange.respond(200);
