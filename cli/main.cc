@@ -32,6 +32,7 @@ int run_command(const shoal::cli::Invocation& invocation) {
   using namespace shoal;
   cli::set_stdout_is_terminal(isatty(STDOUT_FILENO) != 0);
   cli::Client client(invocation.socket, invocation.timeout_seconds);
+  client.set_node(invocation.node);
   std::string out;
   int code = 0;
   const Status status = cli::execute(invocation, client, out, code);

@@ -64,6 +64,7 @@ void collect_names(const google::protobuf::Message& message, std::vector<Audited
     if (start->query() == agent::CONTAINER_QUERY_PS) out.push_back({"", "ps"});
     if (start->query() == agent::CONTAINER_QUERY_INSPECT) out.push_back({"", "inspect"});
     if (start->query() == agent::CONTAINER_QUERY_LOGS) out.push_back({"", "logs"});
+    if (start->query() == agent::CONTAINER_QUERY_ATTACH) out.push_back({"", "attach"});
   }
 }
 
@@ -98,6 +99,10 @@ bool is_audited(rpc::MethodId method, const google::protobuf::Message& request) 
     case Id::kExecInTask:
     case Id::kExecOnNode: {
       const auto& step = static_cast<const agent::TaskExecRequest&>(request);
+      // `stats` calls once a second, and reads only counters.
+      if (step.start().query() == agent::CONTAINER_QUERY_CALL) {
+        return step.start().method() != rpc::kContainerStats.name;
+      }
       return step.has_start() && (step.start().port() == 0 || !step.start().only_check());
     }
     case Id::kRunMigrationStep:

@@ -4,6 +4,7 @@
 
 #include "api/backend/audit_rules.h"
 #include "model/task_exec_limits.h"
+#include "proto/containers.pb.h"
 
 namespace shoal::api {
 namespace {
@@ -29,7 +30,7 @@ TEST(QueryOutput, ALongAnswerComesInChunks) {
 }
 
 TEST(QueryOutput, AStreamContinuesOnlyAfterARead) {
-  QueryOutput output{containers::LogsRequest()};
+  QueryOutput output(rpc::kLogs.id, std::make_shared<containers::LogsRequest>());
   containers::LogsResponse piece;
   piece.add_lines()->set_text("line\n");
   int continued = 0;
@@ -48,7 +49,7 @@ TEST(QueryOutput, AStreamContinuesOnlyAfterARead) {
 }
 
 TEST(QueryOutput, AHangUpReleasesTheSender) {
-  QueryOutput output{containers::LogsRequest()};
+  QueryOutput output(rpc::kLogs.id, std::make_shared<containers::LogsRequest>());
   const auto sender = std::make_shared<int>(0);
   output.on_gone([sender] { ++*sender; });
   output.write(containers::LogsResponse(), [sender] { ADD_FAILURE(); });

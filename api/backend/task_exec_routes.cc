@@ -4,9 +4,11 @@
 #include <utility>
 
 #include "api/backend/exec_streams.h"
+#include "api/backend/node_calls.h"
 #include "api/backend/query_output.h"
 #include "api/backend/runtime_calls.h"
 #include "model/task_exec_limits.h"
+#include "proto/containers.pb.h"
 #include "proto/resources.pb.h"
 #include "worker/tasks/task_execs.h"
 
@@ -95,8 +97,11 @@ struct QueryStart {
   Reply<agent::TaskExecResponse> reply;
 
   void answer(const std::shared_ptr<QueryOutput>& output) const {
-    agent::TaskExecResponse first = output->read();
-    Status status = output->status();
+    agent::TaskExecResponse first;
+    if (!output->has_input()) first = output->read();
+    // The managers must not take the error of a call for one of their relay.
+    const bool is_call = request.start().query() == agent::CONTAINER_QUERY_CALL;
+    Status status = is_call ? ok_status() : output->status();
     if (status && !first.has_exit_code()) {
       status = execs->add_query(request, output);
       first.set_streamed(!request.start().stream_to().empty());
@@ -120,6 +125,10 @@ struct QueryStart {
   // This blocks until a log is open.
   void run(rpc::Handler& backend) const {
     const agent::TaskExecRequest::Start& start = request.start();
+    if (start.query() == agent::CONTAINER_QUERY_CALL) {
+      const auto output = begin_node_call(backend, start);
+      return output ? answer(*output) : reply(output.error());
+    }
     const auto is = [&](agent::ContainerQuery kind, auto& query) {
       return start.query() == kind && query.ParseFromString(start.request());
     };
@@ -136,7 +145,8 @@ struct QueryStart {
     }
     logs.set_container(start.container());
     logs.set_announce(true);
-    const auto output = std::make_shared<QueryOutput>(std::move(logs));
+    const auto output = std::make_shared<QueryOutput>(
+        rpc::kLogs.id, std::make_shared<containers::LogsRequest>(std::move(logs)));
     backend.open(output);
     answer(output);
   }
@@ -166,7 +176,8 @@ void add_task_exec_routes(Routes& routes, rpc::Handler& backend, rpc::Handler& c
   });
   routes.add(rpc::kStartInContainer, [execs, &backend, &waits](const auto& request,
                                                                const auto& reply) {
-    if (request.start().query() == agent::CONTAINER_QUERY_NONE) {
+    if (request.start().query() == agent::CONTAINER_QUERY_NONE ||
+        request.start().query() == agent::CONTAINER_QUERY_ATTACH) {
       const auto pass = [reply](auto response, const std::string&) { reply(std::move(response)); };
       return backend.call(rpc::kExecOnNode, request, reply.deadline(), pass);
     }

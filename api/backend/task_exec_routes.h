@@ -1,5 +1,5 @@
 // The routes of `shoal service exec`: on the manager that the client asks, and on the task's node.
-// They also serve `exec`, `ps`, `inspect` and `logs` with `--node`.
+// They also serve the commands with `--node`.
 #pragma once
 
 #include <functional>

@@ -3,6 +3,8 @@
 #include <algorithm>
 #include <chrono>
 
+#include "cli/client/containers/node_answer.h"
+
 namespace shoal::cli {
 namespace {
 
@@ -24,6 +26,13 @@ Status Client::finish(Call& call, google::protobuf::MessageLite& response) {
   while (more && *more) more = call.receive(response);
   keep_notice(call);
   return more ? ok_status() : Status(more.error());
+}
+
+Status Client::call_on_node(const char* method, const google::protobuf::MessageLite& request,
+                            const std::string& container, uint32_t seconds,
+                            google::protobuf::MessageLite& response) const {
+  NodeAnswer answer = SHOAL_TRY(NodeAnswer::call(*this, method, request, container, seconds));
+  return answer.finish(response);
 }
 
 Result<Client::Backup> Client::backup() {

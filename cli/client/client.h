@@ -25,11 +25,18 @@ class Client {
   template <typename Request, typename Response>
   Result<Response> call(const Method<Request, Response>& method, const Request& request,
                         uint32_t least_seconds = 0) {
+    Response response;
+    if (!node_.empty()) {
+      std::string container;
+      if constexpr (requires { container = request.container(); }) container = request.container();
+      SHOAL_TRY(call_on_node(method.name, request, container,
+                             std::max(timeout_seconds_, least_seconds), response));
+      return response;
+    }
     Call call =
         SHOAL_TRY(Call::open(socket_, method.name, std::max(timeout_seconds_, least_seconds)));
     call.send(request);
     call.end();
-    Response response;
     SHOAL_TRY(finish(call, response));
     return response;
   }
@@ -82,6 +89,10 @@ class Client {
   Result<control::RestoreResponse> restore(const control::InitRequest& settings,
                                            const std::string& file, const std::string& unlock_key);
 
+  // For --node: call() then goes to that node's daemon, through this manager. Streams do not.
+  void set_node(std::string node) { node_ = std::move(node); }
+  const std::string& node() const { return node_; }
+
   const std::string& socket() const { return socket_; }
   uint32_t timeout_seconds() const { return timeout_seconds_; }
 
@@ -92,10 +103,14 @@ class Client {
   // Takes the one answer and the call's end.
   Status finish(Call& call, google::protobuf::MessageLite& response);
   void keep_notice(const Call& ended);
+  Status call_on_node(const char* method, const google::protobuf::MessageLite& request,
+                      const std::string& container, uint32_t seconds,
+                      google::protobuf::MessageLite& response) const;
 
   std::string socket_;
   uint32_t timeout_seconds_;
   std::string notice_;
+  std::string node_;
 };
 
 }  // namespace shoal::cli

@@ -6,6 +6,7 @@
 
 #include "base/types/strings.h"
 #include "cli/commands/endpoint_flags.h"
+#include "cli/commands/node_flag.h"
 #include "cli/commands/option_kinds.h"
 #include "cli/commands/setting_flags.h"
 #include "model/settings/container_table.h"
@@ -41,7 +42,7 @@ class Builder {
   void add_exec() {
     auto [exec, command] = leaf<ExecCommand>("exec", "Execute a command in a running container");
     add_exec_arguments(exec, command, "exec", "CONTAINER", "a container");
-    add_node(exec, command->node);
+    add_node_flag(exec, command->node);
   }
 
   void add_service_exec() {
@@ -119,14 +120,14 @@ class Builder {
                      "Show only this many of the newest containers, in any state")
         ->excludes(list->add_flag("-l,--latest", list_command->latest,
                                   "Show only the newest container, in any state"));
-    add_node(list, list_command->node)
+    add_node_flag(list, list_command->node)
         ->excludes(list->add_flag("--all-nodes", list_command->all_nodes,
                                   "List the containers of all nodes (on a manager)"));
     add_list_output(list);
     auto [inspect, inspect_command] = leaf<ContainerInspectCommand>(
         "inspect", "Display detailed information on one or more containers");
     add_containers(inspect, inspect_command->containers);
-    add_node(inspect, inspect_command->node);
+    add_node_flag(inspect, inspect_command->node);
     inspect->add_option("-f,--format", output_.format,
                         "Output format: 'json' or a Go template such as '{{.State.Status}}'");
     auto [logs, command] = leaf<LogsCommand>("logs", "Fetch the logs of a container");
@@ -143,7 +144,7 @@ class Builder {
     logs->add_option(
         "--until", command->until,
         "Show logs before a timestamp (2026-01-02T15:04:05Z) or a relative time (10m)");
-    add_node(logs, command->node);
+    add_node_flag(logs, command->node);
   }
 
   void add_images() {
@@ -194,11 +195,6 @@ class Builder {
 
   static void add_containers(CLI::App* app, std::vector<std::string>& containers) {
     app->add_option("CONTAINER", containers, "Container name or ID")->required();
-  }
-
-  static CLI::Option* add_node(CLI::App* app, std::string& node) {
-    return app->add_option("--node", node, "Hostname or ID of the node to use (on a manager)")
-        ->check([](const std::string& name) { return name.empty() ? "the value is empty" : ""; });
   }
 
   void add_list_output(CLI::App* app) {

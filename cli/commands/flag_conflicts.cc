@@ -10,17 +10,17 @@ bool was_given(const CLI::App& command, const std::string& flag) {
   return option != nullptr && option->count() > 0;
 }
 
-// `attach` is two commands in one, and --no-stdin is the only flag of the container's form.
+// `attach` is two commands in one, and the container's form has only --no-stdin and --node.
 Status check_attach_flags(const CLI::App& attach, bool to_container) {
   for (const CLI::Option* option : attach.get_options({})) {
     if (option->count() == 0 || option->get_positional()) continue;
     const std::string flag = option->get_name();
-    if (to_container == (flag == "--no-stdin")) continue;
+    if (to_container == (flag == "--no-stdin" || flag == "--node")) continue;
     return invalid_argument(
         to_container ? flag +
                            " has no effect when attaching to a container: remove it, or attach "
                            "a network namespace with --name and --netns or --pid"
-                     : "--no-stdin has no effect when attaching a network namespace: remove it");
+                     : flag + " has no effect when attaching a network namespace: remove it");
   }
   return ok_status();
 }

@@ -204,6 +204,7 @@ struct Invocation {
   std::string verb;
   std::vector<std::string> containers;
   std::string host{};  // the value of -H; `socket` is then a path on that host
+  std::string node{};  // the value of --node, unless the command has a field for it
 };
 
 // Nothing to execute: print `text` (help, version, completion: exit 0; a usage error: stderr, exit

@@ -15,6 +15,7 @@
 #include "cli/commands/help.h"
 #include "cli/commands/invocation.h"
 #include "cli/commands/network_parse.h"
+#include "cli/commands/node_flag.h"
 #include "cli/commands/option_kinds.h"
 #include "cli/commands/port_forward_parse.h"
 #include "cli/commands/registry_parse.h"
@@ -54,6 +55,7 @@ class Parser : CommandBuilder {
     app_.formatter(help_formatter());
     // Building the whole tree takes longer than most calls to the daemon.
     if (!add_frequent_command(command)) add_all_commands();
+    add_node_flags(app_, invocation_);
   }
 
   std::variant<Invocation, Message> run(std::vector<std::string> arguments, DockerCommand docker) {

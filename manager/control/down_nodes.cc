@@ -68,8 +68,8 @@ Error advise_release(const Store& store, std::string_view network, const Endpoin
   const std::string node = store.node_name(holder->node_id);
   const std::string name = has_per_host_name(holder->spec) ? holder->id.str() : holder->spec.name;
   error.message += "; node " + node + " is down, so run `shoal network disconnect --force " +
-                   (*found)->spec.name + " " + name +
-                   "` on a manager, or `shoal node rm " + node + "` if the node is gone for good";
+                   (*found)->spec.name + " " + name + "` on a manager, or `shoal node rm " + node +
+                   "` if the node is gone for good";
   return error;
 }
 

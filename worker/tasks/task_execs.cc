@@ -92,9 +92,10 @@ Status TaskExecs::start(const agent::TaskExec& exec, const agent::TaskExecReques
   wanted.mutable_size()->set_height(start.size().height());
   wanted.mutable_size()->set_width(start.size().width());
   const auto process = std::make_shared<TaskProcess>(runtime_, container, exec.id());
-  if (wanted.process().detach()) return process->start(std::move(wanted));
+  const bool attaches = start.query() == agent::CONTAINER_QUERY_ATTACH;
+  if (wanted.process().detach() && !attaches) return process->start(std::move(wanted));
   return add(exec.id(), start.stream_to(), false, [&]() -> Result<std::shared_ptr<TaskChannel>> {
-    SHOAL_TRY(process->start(std::move(wanted)));
+    SHOAL_TRY(attaches ? process->attach() : process->start(std::move(wanted)));
     return std::shared_ptr<TaskChannel>(process);
   });
 }
@@ -114,7 +115,7 @@ Status TaskExecs::add(const std::string& id, const std::string& stream_to, bool 
     if (is_connection && count >= manager::kMaxTaskConnectionsPerNode) {
       return resource_exhausted(
           "the node already has " + std::to_string(count) +
-          " connections of `shoal port-forward` and `shoal logs --node`: close some");
+          " connections of `shoal port-forward` and commands with --node: close some");
     }
     if (!is_connection && count >= manager::kMaxTaskExecsPerNode) {
       return resource_exhausted(

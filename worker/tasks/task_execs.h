@@ -1,6 +1,6 @@
 // TaskExecs runs the commands of `shoal service exec` in this node's tasks (agent_exec.proto).
-// The connections of `shoal port-forward` take the same steps, and so do `exec`, `ps`, `inspect`
-// and `logs` with `--node`.
+// The connections of `shoal port-forward` take the same steps, and so do the commands with
+// `--node`.
 //
 // Input and output take a stream (streamed_channel.h), or for a manager of 0.6.0 the steps. Either
 // way, a slow reader blocks the writer. Each step renews the exec's lease. When the lease expires

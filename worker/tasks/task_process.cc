@@ -36,7 +36,8 @@ std::string TaskProcess::hangup_marker() const {
   return runtime_.table().io_of(container_) + shim_id_ + kHangupMarker;
 }
 
-Status TaskProcess::open_pipes(const containers::ExecResponse& pipes) {
+template <typename Pipes>
+Status TaskProcess::open_pipes(const Pipes& pipes) {
   const auto failed = [] {
     return unavailable(std::string("cannot open the command's pipes: ") + std::strerror(errno));
   };
@@ -51,7 +52,8 @@ Status TaskProcess::open_pipes(const containers::ExecResponse& pipes) {
   // The input has no reader yet, so it cannot be opened only for writing.
   const bool opened = left_.valid() && open(pipes.stdin(), O_RDWR, in_) &&
                       open(pipes.stdout(), O_RDONLY, out_) && open(pipes.stderr(), O_RDONLY, err_);
-  return opened ? make_pipe(hangup_marker()) : Status(failed());
+  if (!opened) return failed();
+  return shim_id_.empty() ? ok_status() : make_pipe(hangup_marker());
 }
 
 Status TaskProcess::start(streams::Exec exec) {
@@ -82,12 +84,29 @@ Status TaskProcess::start(streams::Exec exec) {
   pid_ = static_cast<pid_t>(SHOAL_TRY(execs.inspect(query)).exec().pid());
   execs.processes().wait(container_, shim_id_, [weak = weak_from_this()](const auto& code) {
     const auto self = weak.lock();
-    if (self == nullptr || !code) return;  // An error means that the daemon has stopped.
-    const std::lock_guard lock(self->exit_mutex_);
-    self->exit_ = *code;
-    self->exited_.notify_all();
+    if (self != nullptr && code) self->note_exit(*code);  // An error means that the daemon stops.
   });
   return ok_status();
+}
+
+Status TaskProcess::attach() {
+  containers::AttachRequest request;
+  request.set_container(container_->id());
+  const containers::AttachResponse pipes = SHOAL_TRY(runtime_.streams().attach(request));
+  SHOAL_TRY(open_pipes(pipes));
+  containers::WaitRequest wait;
+  wait.set_container(container_->id());
+  const auto exited = [weak = weak_from_this()](const Result<containers::WaitResponse>& ended) {
+    if (const auto self = weak.lock()) self->note_exit(ended ? ended->exit_code() : 1);
+  };
+  runtime_.wait(wait, exited, [weak = weak_from_this()] { return weak.expired(); });
+  return ok_status();
+}
+
+void TaskProcess::note_exit(int32_t code) {
+  const std::lock_guard lock(exit_mutex_);
+  exit_ = code;
+  exited_.notify_all();
 }
 
 std::optional<int32_t> TaskProcess::wait_for_exit(Duration time) {
@@ -113,7 +132,13 @@ agent::TaskExecResponse TaskProcess::read() {
 }
 
 Result<uint32_t> TaskProcess::write(const agent::TaskExecRequest::Write& request) {
-  if (request.has_size()) {
+  if (request.has_size() && shim_id_.empty()) {
+    containers::ResizeRequest resize;
+    resize.set_container(container_->id());
+    resize.set_height(request.size().height());
+    resize.set_width(request.size().width());
+    SHOAL_TRY(runtime_.streams().resize(resize));
+  } else if (request.has_size()) {
     streams::ResizeExecRequest resize;
     resize.set_id(id_);
     resize.mutable_size()->set_height(request.size().height());
@@ -145,13 +170,13 @@ Result<uint32_t> TaskProcess::write(const agent::TaskExecRequest::Write& request
 }
 
 void TaskProcess::detach() {
-  unlink(hangup_marker().c_str());
+  if (!shim_id_.empty()) unlink(hangup_marker().c_str());
   stop_relaying();
 }
 
 void TaskProcess::stop_relaying() {
   eventfd_write(left_.get(), 1);
-  runtime_.execs().processes().discard_output(container_, shim_id_);
+  if (!shim_id_.empty()) runtime_.execs().processes().discard_output(container_, shim_id_);
 }
 
 std::optional<int32_t> TaskProcess::hang_up() {

@@ -24,6 +24,8 @@ class TaskProcess final : public TaskChannel, public std::enable_shared_from_thi
       : runtime_(runtime), container_(std::move(container)), id_(std::move(id)) {}
 
   Status start(streams::Exec exec);
+  // In place of start(): takes the container's own process, which outlives its client.
+  Status attach();
   agent::TaskExecResponse read() override;
   Result<uint32_t> write(const agent::TaskExecRequest::Write& request) override;
   // Lets the process continue without a client.
@@ -34,7 +36,10 @@ class TaskProcess final : public TaskChannel, public std::enable_shared_from_thi
 
  private:
   std::string hangup_marker() const;
-  Status open_pipes(const containers::ExecResponse& pipes);
+  // `pipes` is an ExecResponse or an AttachResponse.
+  template <typename Pipes>
+  Status open_pipes(const Pipes& pipes);
+  void note_exit(int32_t code);
   void stop_relaying();
   // Returns nothing if the process still runs after `time`.
   std::optional<int32_t> wait_for_exit(Duration time);
@@ -42,7 +47,7 @@ class TaskProcess final : public TaskChannel, public std::enable_shared_from_thi
   Containers& runtime_;
   const ContainerPtr container_;
   const std::string id_;
-  std::string shim_id_;  // containerd's ID of the process
+  std::string shim_id_;  // containerd's ID of the process; empty after attach()
   pid_t pid_ = 0;
   UniqueFd left_;  // This eventfd becomes readable when the client has left.
 

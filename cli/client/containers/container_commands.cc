@@ -16,6 +16,7 @@
 #include "cli/client/containers/container_spec.h"
 #include "cli/client/containers/id_file.h"
 #include "cli/client/containers/other_nodes.h"
+#include "cli/client/containers/remove_command.h"
 #include "cli/client/filters.h"
 #include "cli/client/registries/image_pull.h"
 #include "cli/client/registries/registry_commands.h"
@@ -112,17 +113,7 @@ class Executor {
   }
 
   Status operator()(const RemoveCommand& command) {
-    return each(command.containers, [&](const std::string& name) -> Status {
-      containers::RemoveRequest request;
-      request.set_container(name);
-      request.set_force(command.force);
-      request.set_volumes(command.volumes);
-      const auto removed = client_.call(kRemoveContainer, request);
-      if (removed) return ok_status();
-      // As `rm -f`: that it is gone is what was wanted.
-      const bool gone = command.force && removed.error().code == ErrorClass::kNotFound;
-      return gone ? ok_status() : Status(removed.error());
-    });
+    return execute_remove_command(client_, command, out_);
   }
 
   Status operator()(const WaitCommand& command) {
@@ -161,7 +152,17 @@ class Executor {
     // After an automatic removal, only the ID still finds the exit code.
     containers::InspectRequest lookup;
     lookup.set_container(command.container);
-    const std::string id = SHOAL_TRY(client_.call(kInspectContainer, lookup)).container().id();
+    const auto inspected = SHOAL_TRY(client_.call(kInspectContainer, lookup));
+    const std::string& id = inspected.container().id();
+    if (!client_.node().empty()) {
+      containers::ExecRequest process;
+      process.set_container(command.container);
+      process.set_tty(inspected.container().spec().tty());
+      process.set_open_stdin(inspected.container().spec().open_stdin() && !command.no_stdin);
+      Client manager(client_.socket(), client_.timeout_seconds());
+      exit_code_ = SHOAL_TRY(exec_through_leader(manager, process, client_.node(), true));
+      return ok_status();
+    }
     containers::AttachRequest request;
     request.set_container(command.container);
     auto pipes = SHOAL_TRY(client_.call(kAttachContainer, request));

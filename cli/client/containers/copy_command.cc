@@ -13,6 +13,7 @@
 #include "base/tar/extract.h"
 #include "base/tar/pack.h"
 #include "base/types/error_reason.h"
+#include "cli/client/containers/node_answer.h"
 #include "cli/client/remote/ssh_relay.h"
 #include "proto/archives.pb.h"
 
@@ -83,7 +84,7 @@ archives::PathRequest path_request_of(const std::string& container, const std::s
 }
 
 // Extracts what `call` sends after its first message, which had `source`.
-Status extract_download(Call& call, const archives::PathStat& source, const std::string& name,
+Status extract_download(auto& call, const archives::PathStat& source, const std::string& name,
                         const std::string& to, bool set_owners) {
   tar::CopyPath destination = SHOAL_TRY(local_copy_path(to));
   const UniqueFd host(open("/", O_PATH | O_DIRECTORY | O_CLOEXEC));
@@ -112,14 +113,9 @@ Status extract_download(Call& call, const archives::PathStat& source, const std:
   return tar::extract(root.get(), receive, options);
 }
 
-Status copy_from_container(Client& client, const CopyCommand& command, const CopyOperand& from,
-                           const std::string& to) {
-  archives::PathRequest request = path_request_of(from.container, from.path);
-  if (command.follow_link) {
-    const archives::PathStat link = SHOAL_TRY(client.call(kStatPath, request, kForEver));
-    if (S_ISLNK(link.mode())) request.set_path(link.link_target());
-  }
-  Call call = SHOAL_TRY(client.open_stream(kGetArchive, request));
+// `call` is a Call or a NodeAnswer.
+Status take_download(auto call, const CopyCommand& command, const CopyOperand& from,
+                     const std::string& to) {
   archives::ArchiveChunk chunk;
   if (!SHOAL_TRY(call.receive(chunk))) return internal_error("the daemon sent no archive");
   if (to != "-") {
@@ -135,19 +131,45 @@ Status copy_from_container(Client& client, const CopyCommand& command, const Cop
   return ok_status();
 }
 
+Status copy_from_container(Client& client, const CopyCommand& command, const CopyOperand& from,
+                           const std::string& to) {
+  archives::PathRequest request = path_request_of(from.container, from.path);
+  if (command.follow_link) {
+    const archives::PathStat link = SHOAL_TRY(client.call(kStatPath, request, kForEver));
+    if (S_ISLNK(link.mode())) request.set_path(link.link_target());
+  }
+  if (client.node().empty()) {
+    Call call = SHOAL_TRY(client.open_stream(kGetArchive, request));
+    return take_download(std::move(call), command, from, to);
+  }
+  NodeAnswer answer =
+      SHOAL_TRY(NodeAnswer::call(client, kGetArchive.name, request, from.container, kForEver));
+  return take_download(std::move(answer), command, from, to);
+}
+
+// The daemon reads the archive from `input`, which is closed at the end.
+Status put_archive(Client& client, archives::PutArchiveRequest request, UniqueFd input) {
+  if (!client.node().empty()) {
+    NodeAnswer answer = SHOAL_TRY(
+        NodeAnswer::call(client, kPutArchive.name, request, request.container(), kForEver));
+    archives::PutArchiveResponse response;
+    return answer.finish_upload(std::move(input), response);
+  }
+  OfferedFile offered;
+  request.set_path(SHOAL_TRY(offered.open(std::move(input))));
+  SHOAL_TRY(client.call(kPutArchive, request, kForEver));
+  return ok_status();
+}
+
 // Sends the archive that `produce` writes to its sink.
-Status upload_archive(Client& client, archives::PutArchiveRequest request,
+Status upload_archive(Client& client, const archives::PutArchiveRequest& request,
                       const std::function<Status(const tar::Sink&)>& produce) {
   std::signal(SIGPIPE, SIG_IGN);
   std::array<int, 2> ends{};
   if (pipe2(ends.data(), O_CLOEXEC) != 0) return tar::file_error("create", "a pipe");
-  OfferedFile reader;
   UniqueFd writer(ends[1]);
-  request.set_path(SHOAL_TRY(reader.open(UniqueFd(ends[0]))));
-  auto answer = std::async(std::launch::async, [&] {
-    const OfferedFile closed_at_the_end = std::move(reader);
-    return client.call(kPutArchive, request, kForEver);
-  });
+  auto answer = std::async(std::launch::async,
+                           [&] { return put_archive(client, request, UniqueFd(ends[0])); });
   bool refused = false;
   Status produced = produce([&](std::string_view data) {
     Status written = write_fully(writer.get(), data, "the daemon");
@@ -155,9 +177,8 @@ Status upload_archive(Client& client, archives::PutArchiveRequest request,
     return written;
   });
   writer = UniqueFd();
-  const auto answered = answer.get();
-  if (!produced && !refused) return produced;
-  return answered ? ok_status() : answered.error();
+  const Status answered = answer.get();
+  return !produced && !refused ? produced : answered;
 }
 
 Status forward_standard_input(const tar::Sink& sink) {

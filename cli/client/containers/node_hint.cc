@@ -2,18 +2,20 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
+#include "cli/client/containers/other_nodes.h"
+
 namespace shoal::cli {
 namespace {
 
-// Returns nothing if the command does not take --node.
-std::optional<std::string> node_flag_of(const Invocation& invocation) {
-  const auto* const command = std::get_if<ContainerCommand>(&invocation.command);
-  if (command == nullptr) return std::nullopt;
-  if (const auto* exec = std::get_if<ExecCommand>(command)) return exec->node;
-  if (const auto* logs = std::get_if<LogsCommand>(command)) return logs->node;
-  if (const auto* inspect = std::get_if<ContainerInspectCommand>(command)) return inspect->node;
-  return std::nullopt;
-}
+constexpr uint32_t kNodeHintSeconds = 2;
+
+struct ContainerPlace {
+  std::string sentence;  // such as "db is on node h2"
+  bool by_alias = false;
+  std::string node{};  // the argument of --node; empty on a worker
+  std::string name{};
+};
 
 Result<common::Node> hinted_node(Client& client, const std::string& name) {
   control::InspectNodeRequest request;
@@ -35,31 +37,83 @@ const common::Endpoint* endpoint_named(const control::ListEndpointsResponse& all
   return by_alias;
 }
 
-}  // namespace
+// Unlike a name, an ID means one container in the whole cluster.
+std::optional<ContainerPlace> place_of_id(Client& client, const std::string& typed,
+                                          const std::string& except_hostname) {
+  constexpr size_t kShortIdDigits = 12;
+  if (typed.size() < kShortIdDigits ||
+      typed.find_first_not_of("0123456789abcdef") != std::string::npos) {
+    return std::nullopt;
+  }
+  resources::FindContainersRequest request;
+  request.mutable_list()->set_all(true);
+  resources::Filter& filter = *request.add_filters();
+  filter.set_key("id");
+  filter.set_value(typed);
+  const Result<ClusterContainers> listed = list_on_all_nodes(client, request);
+  if (!listed || listed->entries.empty()) return std::nullopt;
+  const std::string& hostname = listed->entries.front().hostname;
+  if (hostname == except_hostname) return std::nullopt;
+  return ContainerPlace{format("{} is on node {}", typed, hostname), false, hostname, typed};
+}
 
-std::string node_hint(Client client, const Invocation& invocation, const std::string& typed) {
-  const std::optional<std::string> flag = node_flag_of(invocation);
-  const auto asked = hinted_node(client, flag.value_or("").empty() ? "self" : *flag);
-  if (!asked) return "";
-  if (flag.value_or("").empty() && asked->spec().role() != common::ROLE_MANAGER) {
+// `node` is the value of --node.
+std::optional<ContainerPlace> find_container_place(const std::string& socket,
+                                                   const std::string& node,
+                                                   const std::string& typed) {
+  Client client(socket, kNodeHintSeconds);
+  const auto asked = hinted_node(client, node.empty() ? "self" : node);
+  if (!asked) return std::nullopt;
+  if (node.empty() && asked->spec().role() != common::ROLE_MANAGER) {
     // A worker refuses the call, and its notice says what gossip knows.
     control::InspectEndpointRequest request;
     request.set_endpoint(typed);
-    if (client.call(kInspectEndpoint, request) || client.notice().empty()) return "";
-    return client.notice() + ": run the command on that node";
+    if (client.call(kInspectEndpoint, request) || client.notice().empty()) return std::nullopt;
+    return ContainerPlace{client.notice(), !client.notice().starts_with(typed + " is on ")};
   }
   const auto all = client.call(kListEndpoints, control::ListEndpointsRequest());
   const common::Endpoint* const found = all ? endpoint_named(*all, typed, asked->id()) : nullptr;
-  if (found == nullptr) return "";
+  if (found == nullptr) return place_of_id(client, typed, asked->description().hostname());
   const auto owner = hinted_node(client, found->node_id());
-  if (!owner) return "";
+  if (!owner) return std::nullopt;
   const std::string& hostname = owner->description().hostname();
+  const auto by_hostname = hinted_node(client, hostname);
   const std::string& name = found->spec().name();
-  const std::string place =
-      typed + (name == typed ? " is" : " is an alias of " + name) + " on node " + hostname;
-  if (!flag) return place + ": run the command on that node";
-  return place + ": use `shoal " + invocation.verb + " --node " + hostname + " " + name +
-         (invocation.verb == "exec" ? " COMMAND`" : "`");
+  return ContainerPlace{
+      typed + (name == typed ? " is" : " is an alias of " + name) + " on node " + hostname,
+      name != typed, by_hostname && by_hostname->id() == owner->id() ? hostname : owner->id(),
+      name};
+}
+
+// These commands have a flag of their own, which the nodes of 0.6.0 serve too.
+const std::string* own_node_flag(const Invocation& invocation) {
+  const auto* const command = std::get_if<ContainerCommand>(&invocation.command);
+  if (command == nullptr) return nullptr;
+  if (const auto* exec = std::get_if<ExecCommand>(command)) return &exec->node;
+  if (const auto* logs = std::get_if<LogsCommand>(command)) return &logs->node;
+  if (const auto* inspect = std::get_if<ContainerInspectCommand>(command)) return &inspect->node;
+  return nullptr;
+}
+
+}  // namespace
+
+std::string node_hint(const Invocation& invocation, const std::string& typed) {
+  const std::string* const flag = own_node_flag(invocation);
+  const std::optional<ContainerPlace> place =
+      find_container_place(invocation.socket, flag != nullptr ? *flag : invocation.node, typed);
+  if (!place) return "";
+  if (place->node.empty()) return place->sentence + ": run the command on that node";
+  if (flag == nullptr) {
+    return format("{}: repeat the command{} with `--node {}`", place->sentence,
+                  place->by_alias ? " for " + place->name : "", place->node);
+  }
+  return format("{}: use `shoal {} --node {} {}{}`", place->sentence, invocation.verb, place->node,
+                place->name, invocation.verb == "exec" ? " COMMAND" : "");
+}
+
+bool is_on_other_node(const Client& client, const std::string& typed) {
+  const auto place = find_container_place(client.socket(), client.node(), typed);
+  return place && !place->by_alias;
 }
 
 }  // namespace shoal::cli

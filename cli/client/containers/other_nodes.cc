@@ -4,15 +4,11 @@
 #include <atomic>
 #include <thread>
 
-#include "base/types/error_reason.h"
-
 namespace shoal::cli {
 namespace {
 
 // A node that hangs holds one of these threads until the leader gives up on it.
 constexpr size_t kParallelLists = 32;
-// A compromised node must not fill the client's memory.
-constexpr size_t kMaxNodeAnswer = 64U << 20;
 // Further nodes that did not answer are named without a reason.
 constexpr size_t kMaxExplainedNodes = 5;
 
@@ -24,66 +20,25 @@ struct NodeQuery {
 };
 
 Error node_is_down() { return unavailable("the node is down"); }
-Error malformed_answer() { return data_loss("the node's answer is malformed"); }
 
-// Gives each chunk of the answer to `take`, which returns a Status.
-template <typename Take>
-Status query_node(Client client, const NodeQuery& query, uint32_t seconds, Take take) {
-  agent::TaskExecRequest request;
-  agent::TaskExecRequest::Start& start = *request.mutable_start();
+Result<NodeAnswer> query_node(const Client& client, const NodeQuery& query, uint32_t seconds) {
+  agent::TaskExecRequest::Start start;
   start.set_node(query.node);
   start.set_container(query.container);
   start.set_query(query.kind);
   start.set_request(query.request.SerializeAsString());
-  auto started = client.call(kExecInTask, request);
-  if (!started) return error_on_node(started.error(), query.node);
-  agent::TaskExecResponse chunk = std::move(*started);
-  SHOAL_TRY(take(chunk.stdout()));
-  if (chunk.exit_code() != 0) return unimplemented(chunk.stderr());  // such as a log that is off
-  if (chunk.has_exit_code()) return ok_status();
-
-  Call call = SHOAL_TRY(Call::open(client.socket(), kFollowTaskExec.name, seconds));
-  call.send(chunk.exec());
-  call.end();
-  const std::string interrupted = "the answer of node " + query.node + " was interrupted";
-  while (!chunk.has_exit_code()) {
-    const Result<bool> more = call.receive(chunk);
-    if (!more) return more.error().wrap(interrupted);
-    if (!*more) return data_loss(interrupted);
-    SHOAL_TRY(take(chunk.stdout()));
-  }
-  if (chunk.exit_code() != 0) return unavailable(chunk.stderr()).wrap(interrupted);
-  return ok_status();
+  return NodeAnswer::start(client, std::move(start), seconds);
 }
 
 template <typename Response>
 Result<Response> whole_answer(const Client& client, const NodeQuery& query) {
-  std::string bytes;
-  const auto append = [&](const std::string& chunk) -> Status {
-    bytes += chunk;
-    if (bytes.size() <= kMaxNodeAnswer) return ok_status();
-    return resource_exhausted("the node's answer exceeds " + std::to_string(kMaxNodeAnswer >> 20U) +
-                              " MiB: select fewer containers with --filter");
-  };
-  SHOAL_TRY(query_node(client, query, client.timeout_seconds(), append));
+  NodeAnswer answer = SHOAL_TRY(query_node(client, query, client.timeout_seconds()));
   Response response;
-  if (!response.ParseFromString(bytes)) return malformed_answer();
+  SHOAL_TRY(answer.finish(response));
   return response;
 }
 
 }  // namespace
-
-Error error_on_node(const Error& error, const std::string& node) {
-  switch (error.reason) {
-    case ErrorReason::kNoSuchContainer:
-      return not_found("No such container: " + error.subject + ": see `shoal ps -a --node " + node +
-                       "`");
-    case ErrorReason::kContainerNotRunning:
-      return {error.code, error.message + " on node " + node};
-    default:
-      return error;
-  }
-}
 
 Result<containers::ListResponse> list_on_node(const Client& client, const std::string& node,
                                               const resources::FindContainersRequest& request) {
@@ -99,14 +54,11 @@ Result<containers::InspectResponse> inspect_on_node(const Client& client, const 
 Status logs_on_node(const Client& client, const std::string& node,
                     const containers::LogsRequest& request,
                     const std::function<void(const containers::LogsResponse&)>& take) {
-  const auto parse = [&](const std::string& chunk) -> Status {
-    containers::LogsResponse response;
-    if (!response.ParseFromString(chunk)) return malformed_answer();
-    take(response);
-    return ok_status();
-  };
-  return query_node(client, {agent::CONTAINER_QUERY_LOGS, node, request, request.container()},
-                    kForEver, parse);
+  const NodeQuery query{agent::CONTAINER_QUERY_LOGS, node, request, request.container()};
+  NodeAnswer answer = SHOAL_TRY(query_node(client, query, kForEver));
+  containers::LogsResponse response;
+  while (SHOAL_TRY(answer.receive(response))) take(response);
+  return ok_status();
 }
 
 Result<ClusterContainers> merge_node_lists(std::vector<NodeContainers> lists) {

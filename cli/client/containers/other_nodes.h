@@ -7,13 +7,11 @@
 #include <vector>
 
 #include "cli/client/client.h"
+#include "cli/client/containers/node_answer.h"
 #include "proto/containers.pb.h"
 #include "proto/resources.pb.h"
 
 namespace shoal::cli {
-
-// Adapts the error of a start to `--node`, because the node's remedies are meant for its own host.
-Error error_on_node(const Error& error, const std::string& node);
 
 Result<containers::ListResponse> list_on_node(const Client& client, const std::string& node,
                                               const resources::FindContainersRequest& request);

@@ -141,10 +141,11 @@ auto run_in_background(Job job) {
 }
 
 Result<agent::TaskExec> start_through_leader(Client& client, const containers::ExecRequest& process,
-                                             const std::string& node) {
+                                             const std::string& node, bool attach) {
   agent::TaskExecRequest request;
   agent::TaskExecRequest::Start& start = *request.mutable_start();
   start.set_node(node);
+  if (attach) start.set_query(agent::CONTAINER_QUERY_ATTACH);
   *(node.empty() ? start.mutable_target() : start.mutable_container()) = process.container();
   start.set_process(process.SerializeAsString());
   winsize size{};
@@ -160,18 +161,18 @@ Result<agent::TaskExec> start_through_leader(Client& client, const containers::E
 }  // namespace
 
 Result<int32_t> exec_through_leader(Client& client, const containers::ExecRequest& process,
-                                    const std::string& node) {
+                                    const std::string& node, bool attach) {
   if (process.detach()) {
-    SHOAL_TRY(start_through_leader(client, process, node));
+    SHOAL_TRY(start_through_leader(client, process, node, attach));
     return 0;
   }
-  if (process.tty() && process.open_stdin() && isatty(STDIN_FILENO) == 0) {
+  if (!attach && process.tty() && process.open_stdin() && isatty(STDIN_FILENO) == 0) {
     return invalid_argument("the input device is not a TTY: remove -t");
   }
   ExecPipe input = process.open_stdin() ? SHOAL_TRY(make_exec_pipe()) : ExecPipe();
   ExecPipe end = SHOAL_TRY(make_exec_pipe());
   const auto command = std::make_shared<RemoteCommand>(
-      client, SHOAL_TRY(start_through_leader(client, process, node)));
+      client, SHOAL_TRY(start_through_leader(client, process, node, attach)));
 
   auto output = run_in_background([command, writer = std::move(end.writer)]() mutable {
     const UniqueFd closed_at_the_end = std::move(writer);
@@ -183,7 +184,9 @@ Result<int32_t> exec_through_leader(Client& client, const containers::ExecReques
     if (reader->valid()) command->copy_input(*reader);
   });
   const Session::Calls calls{
-      [&] { command->mark_input_complete(); },
+      [&] {
+        if (!attach) command->mark_input_complete();  // Other clients may attach later.
+      },
       [&](uint32_t width, uint32_t height) { command->resize(width, height); }};
   if (Session::relayed(std::move(input.writer), std::move(end.reader), process.tty()).run(calls)) {
     return output.get();

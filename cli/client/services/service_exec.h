@@ -9,8 +9,9 @@
 namespace shoal::cli {
 
 // `process.container` names a container of `node`, or else a service and its slot. Returns the
-// command's exit code, or 0 if the command continues in the background.
+// command's exit code, or 0 if the command continues in the background. With `attach`, the
+// command is the container's own process, and `process` only says which streams that has.
 Result<int32_t> exec_through_leader(Client& client, const containers::ExecRequest& process,
-                                    const std::string& node);
+                                    const std::string& node, bool attach = false);
 
 }  // namespace shoal::cli

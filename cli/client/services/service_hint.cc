@@ -44,7 +44,7 @@ std::string service_hint(const Invocation& invocation) {
     container.set_container(typed);
     const auto found = client.call(kInspectContainer, container);
     if (found || found.error().code != ErrorClass::kNotFound) continue;
-    std::string hint = node_hint(Client(invocation.socket, kHintSeconds), invocation, typed);
+    std::string hint = node_hint(invocation, typed);
     const std::string service = hint_for(client, invocation.verb, typed);
     hint += (hint.empty() || service.empty() ? "" : "; ") + service;
     if (!hint.empty()) return hint;
