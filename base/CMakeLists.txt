@@ -10,7 +10,7 @@ add_custom_target(version_source BYPRODUCTS ${version_source} COMMENT "Reading t
 shoal_library(base_process SHELL
   SOURCES runtime/client_names.cc runtime/duration.cc runtime/file_tree.cc runtime/files.cc
           runtime/hosts_file.cc runtime/program.cc runtime/prompt.cc runtime/spawn.cc
-          runtime/standard_streams.cc runtime/until.cc
+          runtime/standard_streams.cc runtime/until.cc runtime/vpn_stream.cc
   ALONE ${version_source}
   DEPS base_types)
 add_dependencies(base_process version_source)
