@@ -72,7 +72,10 @@ int run(int argc, char** argv) {
     return message->exit_code;
   }
   const auto& invocation = std::get<cli::Invocation>(parsed);
-  if (invocation.host.empty()) return run_command(invocation);
+  // `shoal vpn` outlives its connections, so it runs ssh itself.
+  if (invocation.host.empty() || std::holds_alternative<cli::VpnCommand>(invocation.command)) {
+    return run_command(invocation);
+  }
   const Result<int> code = cli::run_over_ssh(invocation, run_command);
   if (code) return *code;
   std::fprintf(stderr, "shoal: %s\n", escape_line(code.error().message).c_str());

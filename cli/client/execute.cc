@@ -22,6 +22,7 @@
 #include "cli/client/filters.h"
 #include "cli/client/networks/network_commands.h"
 #include "cli/client/registries/registry_commands.h"
+#include "cli/client/remote/vpn_command.h"
 #include "cli/client/services/file_commands.h"
 #include "cli/client/services/port_forward.h"
 #include "cli/client/services/service_commands.h"
@@ -74,8 +75,12 @@ std::string unlock_help(const std::string& key) {
 
 class Executor {
  public:
-  Executor(const Output& output, Client& client, std::string& out, int& code)
-      : output_(output), client_(client), out_(out), code_(code) {}
+  Executor(const Invocation& invocation, Client& client, std::string& out, int& code)
+      : invocation_(invocation),
+        output_(invocation.output),
+        client_(client),
+        out_(out),
+        code_(code) {}
 
   Status operator()(const InitCommand& command) {
     control::InitRequest request = first_manager(command.addresses);
@@ -396,6 +401,7 @@ class Executor {
     return deploy::execute(client_, output_, command, out_);
   }
   Status operator()(const PortForwardCommand& command) { return forward_port(client_, command); }
+  Status operator()(const VpnCommand& command) { return run_vpn(invocation_, command); }
   Status operator()(const MigrateCommand& command) {
     return migrate::execute_migration(client_, output_, command, out_, code_);
   }
@@ -473,6 +479,7 @@ class Executor {
     return names;
   }
 
+  const Invocation& invocation_;
   const Output& output_;
   Client& client_;
   std::string& out_;
@@ -483,7 +490,7 @@ class Executor {
 
 Status execute(const Invocation& invocation, Client& client, std::string& out, int& code) {
   for (const auto& warning : invocation.warnings) std::cerr << "WARNING: " << warning << "\n";
-  return std::visit(Executor(invocation.output, client, out, code), invocation.command);
+  return std::visit(Executor(invocation, client, out, code), invocation.command);
 }
 
 }  // namespace shoal::cli

@@ -10,7 +10,7 @@ namespace {
 using HelpRow = std::pair<std::string_view, std::string_view>;
 
 constexpr HelpRow kHelpGroups[] = {
-    {"Common", "init join deploy status doctor why port-forward ui run ps logs exec"},
+    {"Common", "init join deploy status doctor why port-forward vpn ui run ps logs exec"},
     {"Management",
      "config container endpoint image network node project secret service stack swarm system "
      "volume"},
@@ -32,6 +32,7 @@ constexpr HelpRow kHelpExamples[] = {
     {"why", "outside shop_web:8080"},
     {"port-forward", "shop_db 5432"},
     {"port-forward", "shop_web.2 9000:80"},
+    {"vpn", "shop"},
     {"ui", "--listen 127.0.0.1:8000"},
     {"flows", "--denied shop"},
     {"backup", "cluster.backup"},
@@ -193,7 +194,8 @@ class HelpFormatter final : public CLI::Formatter {
     std::string out;
     for (const auto& [command, arguments] : kHelpExamples) {
       if (command != path) continue;
-      out.append(out.empty() ? "Examples:\n" : "").append("  shoal ").append(path);
+      out.append(out.empty() ? "Examples:\n" : "").append("  shoal ");
+      out.append(path == "vpn" ? "-H ssh://admin@h1 " : "").append(path);
       out.append(arguments.empty() ? "" : " ").append(arguments).append("\n");
     }
     if (app->get_require_subcommand_min() > 0) {

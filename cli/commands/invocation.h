@@ -182,6 +182,11 @@ struct PortForwardCommand {
   std::string node{};  // If it is set, `target` is a container of this node.
 };
 
+struct VpnCommand {
+  std::string network;
+  std::string name;  // of the endpoint; it may be empty
+};
+
 using Command =
     std::variant<InitCommand, UpdateCommand, UnlockCommand, UnlockKeyCommand, JoinCommand,
                  LeaveCommand, JoinTokenCommand, StatusCommand, NodeListCommand, NodeInspectCommand,
@@ -192,7 +197,7 @@ using Command =
                  RaftForgetCommand, BackupCommand, RestoreCommand, DockerCommand, ContainerCommand,
                  VolumeCommand, ServiceCommand, ContainerControlCommand, FileCommand,
                  RegistryCommand, StorageCommand, SystemCommand, CaCommand, DiagnoseCommand,
-                 MigrateCommand, DeployCommand, PortForwardCommand, ProjectCommand>;
+                 MigrateCommand, DeployCommand, PortForwardCommand, VpnCommand, ProjectCommand>;
 
 struct Invocation {
   std::string socket;

@@ -129,6 +129,7 @@ class Parser : CommandBuilder {
     add_deploy_command(app_, invocation_);
     add_project_commands(app_, invocation_);
     add_port_forward_command(app_, invocation_);
+    add_vpn_command(app_, invocation_);
     add_docker_commands(app_);
     add_system_commands(app_, invocation_);
     add_storage_commands(app_, invocation_);

@@ -53,4 +53,14 @@ void add_port_forward_command(CLI::App& root, Invocation& invocation) {
   });
 }
 
+void add_vpn_command(CLI::App& root, Invocation& invocation) {
+  const auto typed = std::make_shared<VpnCommand>();
+  CLI::App* const app = root.add_subcommand(
+      "vpn", "Connect this machine to an attachable overlay over SSH; needs -H and root");
+  app->add_option("NETWORK", typed->network, "Network name or ID")->required();
+  app->add_option("--name", typed->name,
+                  "Name of this machine in policies and on the overlay (default vpn-HOSTNAME)");
+  app->callback([&invocation, typed] { invocation.command = *typed; });
+}
+
 }  // namespace shoal::cli

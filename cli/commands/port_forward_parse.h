@@ -1,4 +1,4 @@
-// The arguments of `shoal port-forward`.
+// The arguments of `shoal port-forward` and `shoal vpn`.
 #pragma once
 
 #include <CLI/CLI.hpp>
@@ -8,5 +8,6 @@
 namespace shoal::cli {
 
 void add_port_forward_command(CLI::App& root, Invocation& invocation);
+void add_vpn_command(CLI::App& root, Invocation& invocation);
 
 }  // namespace shoal::cli

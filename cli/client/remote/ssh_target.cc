@@ -18,6 +18,24 @@ bool is_plain_ssh_word(const std::string& word, std::string_view punctuation) {
 
 bool is_ssh_port(const std::string& text) { return parse_number<uint16_t>(text).value_or(0) != 0; }
 
+std::vector<std::string> ssh_forwarding_command(const SshTarget& target, uint32_t timeout_seconds,
+                                                const std::vector<std::string>& options) {
+  // ssh gives up after four intervals, which is before a call times out.
+  const uint32_t interval = std::max(timeout_seconds / 5, 1U);
+  std::vector<std::string> words = {"ssh",
+                                    "-NTax",
+                                    "-oControlPersist=no",
+                                    "-oClearAllForwardings=no",
+                                    "-oConnectTimeout=" + std::to_string(timeout_seconds),
+                                    "-oServerAliveInterval=" + std::to_string(interval),
+                                    "-oServerAliveCountMax=3"};
+  words.insert(words.end(), options.begin(), options.end());
+  if (!target.user.empty()) words.push_back("-l" + target.user);
+  if (!target.port.empty()) words.push_back("-p" + target.port);
+  words.insert(words.end(), {"--", target.host});
+  return words;
+}
+
 }  // namespace
 
 Result<SshTarget> parse_ssh_target(const std::string& url) {
@@ -53,24 +71,19 @@ bool is_plain_ssh_path(const std::string& path) {
 
 std::vector<std::string> ssh_tunnel_command(const SshTarget& target, const std::string& directory,
                                             const std::string& socket, uint32_t timeout_seconds) {
-  // ssh gives up after four intervals, which is before a call times out.
-  const uint32_t interval = std::max(timeout_seconds / 5, 1U);
   const std::string docker_socket = socket.substr(0, socket.rfind('/')) + "/docker.sock";
-  std::vector<std::string> words = {"ssh",
-                                    "-NTax",
-                                    "-oControlMaster=yes",
-                                    "-oControlPersist=no",
-                                    "-oControlPath=" + directory + kTunnelControlSocket,
-                                    "-oClearAllForwardings=no",
-                                    "-oConnectTimeout=" + std::to_string(timeout_seconds),
-                                    "-oServerAliveInterval=" + std::to_string(interval),
-                                    "-oServerAliveCountMax=3",
-                                    "-L" + directory + kTunnelDaemonSocket + ":" + socket,
-                                    "-L" + directory + "/docker.sock:" + docker_socket};
-  if (!target.user.empty()) words.push_back("-l" + target.user);
-  if (!target.port.empty()) words.push_back("-p" + target.port);
-  words.insert(words.end(), {"--", target.host});
-  return words;
+  return ssh_forwarding_command(
+      target, timeout_seconds,
+      {"-oControlMaster=yes", "-oControlPath=" + directory + kTunnelControlSocket,
+       "-L" + directory + kTunnelDaemonSocket + ":" + socket,
+       "-L" + directory + "/docker.sock:" + docker_socket});
+}
+
+std::vector<std::string> ssh_socket_command(const SshTarget& target, const std::string& path,
+                                            const std::string& socket, uint32_t timeout_seconds) {
+  return ssh_forwarding_command(
+      target, timeout_seconds,
+      {"-oControlPath=none", "-oStreamLocalBindMask=0177", "-L" + path + ":" + socket});
 }
 
 std::vector<std::string> ssh_session_command(const std::string& directory,

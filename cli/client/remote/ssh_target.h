@@ -29,7 +29,10 @@ inline constexpr char kTunnelControlSocket[] = "/ssh";
 // Returns the command that forwards the daemon's `socket`, and the Docker socket next to it.
 std::vector<std::string> ssh_tunnel_command(const SshTarget& target, const std::string& directory,
                                             const std::string& socket, uint32_t timeout_seconds);
-// Returns the command that runs `program` on the host, through that connection.
+// Returns the command that forwards only the daemon's `socket`, to `path`.
+std::vector<std::string> ssh_socket_command(const SshTarget& target, const std::string& path,
+                                            const std::string& socket, uint32_t timeout_seconds);
+// Returns the command that runs `program` on the host, through the connection in `directory`.
 std::vector<std::string> ssh_session_command(const std::string& directory,
                                              const std::vector<std::string>& program);
 

@@ -28,6 +28,12 @@ TEST(SshTarget, QuotesTheRemoteCommand) {
   EXPECT_EQ(ssh_session_command("/d", {"a", "", "it's $x"}).back(), R"(exec 'a' '' 'it'\''s $x')");
 }
 
+TEST(SshTarget, AVpnSharesNoConnectionAndNoSocket) {
+  EXPECT_THAT(ssh_socket_command({"ci", "h1", ""}, "/tmp/a", "/run/b", 30),
+              ::testing::IsSupersetOf(std::vector<std::string>{
+                  "-oControlPath=none", "-oStreamLocalBindMask=0177", "-L/tmp/a:/run/b", "-lci"}));
+}
+
 TEST(SshTarget, TheFlagPrecedesAnyCommand) {
   using Words = std::vector<std::string>;
   for (const Words& flag : {Words{"-H", "ssh://h1"}, Words{"-Hssh://h1"}, Words{"-H=ssh://h1"},

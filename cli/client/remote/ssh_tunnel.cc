@@ -1,5 +1,6 @@
 #include "cli/client/remote/ssh_tunnel.h"
 
+#include <grp.h>
 #include <sys/prctl.h>
 #include <sys/socket.h>
 #include <sys/un.h>
@@ -11,7 +12,10 @@
 #include <cstring>
 #include <filesystem>
 #include <optional>
+#include <random>
 
+#include "base/types/format.h"
+#include "base/types/number.h"
 #include "cli/client/client.h"
 #include "cli/client/remote/ssh_target.h"
 #include "cli/commands/invocation.h"
@@ -82,6 +86,33 @@ int exec_ssh(std::vector<std::string> words) {
   return kSshNotInstalled;
 }
 
+// Fails if ssh has ended, or has used up its time for the login.
+Status check_login(TunnelChild& ssh, const Invocation& invocation,
+                   std::chrono::steady_clock::time_point start) {
+  const std::string failure = "cannot connect to " + invocation.host + ": ";
+  if (ssh.code() == kSshNotInstalled) {
+    return not_found(failure + "ssh is not installed; install openssh-client");
+  }
+  const auto timeout = kSshLoginTimeout + std::chrono::seconds(invocation.timeout_seconds);
+  if (!ssh.code() && std::chrono::steady_clock::now() <= start + timeout) return ok_status();
+  return unavailable(failure + "ssh did not log in; check that `ssh " + invocation.host +
+                     " true` works");
+}
+
+UniqueFd connect_to_ssh_socket(const std::string& path) {
+  sockaddr_un address{};
+  address.sun_family = AF_UNIX;
+  path.copy(address.sun_path, sizeof address.sun_path - 1);
+  UniqueFd out(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  if (connect(out.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) return {};
+  return out;
+}
+
+std::optional<uint32_t> id_from_sudo(const char* variable) {
+  const char* const value = getenv(variable);
+  return value == nullptr ? std::nullopt : parse_number<uint32_t>(value);
+}
+
 class SshTunnel {
  public:
   explicit SshTunnel(const Invocation& invocation) : invocation_(invocation) {
@@ -98,20 +129,14 @@ class SshTunnel {
       return exec_ssh(ssh_tunnel_command(target, forwarded_directory, invocation_.socket,
                                          invocation_.timeout_seconds));
     }));
-    const std::string failure = "cannot connect to " + invocation_.host + ": ";
-    const auto deadline = std::chrono::steady_clock::now() + kSshLoginTimeout +
-                          std::chrono::seconds(invocation_.timeout_seconds);
+    const auto start = std::chrono::steady_clock::now();
     // ssh creates its control socket after the forwarded ones.
     while (is_tunnel_lost()) {
-      if (ssh_.code() == kSshNotInstalled) {
-        return not_found(failure + "ssh is not installed; install openssh-client");
-      }
-      if (ssh_.code() || std::chrono::steady_clock::now() > deadline) {
-        return unavailable(failure + "ssh did not log in; check that `ssh " + invocation_.host +
-                           " true` works");
-      }
+      SHOAL_TRY(check_login(ssh_, invocation_, start));
       const int signal = sigtimedwait(&awaited_, nullptr, &kSshLoginPoll);
-      if (signal > 0 && signal != SIGCHLD) return unavailable(failure + "interrupted");
+      if (signal > 0 && signal != SIGCHLD) {
+        return unavailable("cannot connect to " + invocation_.host + ": interrupted");
+      }
     }
     return ok_status();
   }
@@ -200,17 +225,63 @@ Result<int> run_over_ssh(const Invocation& invocation,
   return code;
 }
 
+Result<SshConnection> connect_over_ssh(const Invocation& invocation,
+                                       const std::function<bool()>& is_interrupted) {
+  const SshTarget target = SHOAL_TRY(parse_ssh_target(invocation.host));
+  SHOAL_TRY(check_runs_remotely(invocation));
+  const uid_t user = id_from_sudo("SUDO_UID").value_or(geteuid());
+  const gid_t group = id_from_sudo("SUDO_GID").value_or(getegid());
+  // A directory would outlast a command that is killed during the login. ssh binds only after it.
+  std::random_device random;
+  const std::string path = format("/tmp/shoal-ssh-{:x}{:x}", random(), random());
+  const auto ssh = std::make_shared<TunnelChild>();
+  sigset_t none;
+  sigemptyset(&none);
+  (void)std::signal(SIGCHLD, SIG_DFL);
+  SHOAL_TRY(ssh->start(none, [&, parent = getpid()] {
+    if (user != geteuid()) {
+      if (setgroups(0, nullptr) != 0 || setgid(group) != 0 || setuid(user) != 0) return 1;
+      unsetenv("HOME");
+      prctl(PR_SET_PDEATHSIG, SIGKILL);  // The change of the user has cleared it.
+    }
+    if (getppid() != parent) return 1;
+    return exec_ssh(
+        ssh_socket_command(target, path, invocation.socket, invocation.timeout_seconds));
+  }));
+  const auto start = std::chrono::steady_clock::now();
+  UniqueFd connection;
+  Status waiting;
+  while (waiting && !connection.valid()) {
+    nanosleep(&kSshLoginPoll, nullptr);
+    waiting = is_interrupted() ? Status(unavailable("interrupted"))
+                               : check_login(*ssh, invocation, start);
+    connection = connect_to_ssh_socket(path);
+  }
+  unlink(path.c_str());
+  if (!waiting && user != geteuid() && getenv("SSH_AUTH_SOCK") == nullptr) {
+    return Error(waiting.error().code,
+                 waiting.error().message +
+                     "; if an agent holds your key, use `sudo --preserve-env=SSH_AUTH_SOCK`");
+  }
+  SHOAL_TRY(waiting);
+  // Other users see the path in ssh's arguments, and could bind it first.
+  ucred peer{};
+  socklen_t size = sizeof peer;
+  if (getsockopt(connection.get(), SOL_SOCKET, SO_PEERCRED, &peer, &size) != 0 ||
+      peer.uid != user) {
+    return permission_denied(format("user {} has taken the socket {} of ssh", peer.uid, path));
+  }
+  return SshConnection{ssh, std::move(connection)};
+}
+
 const std::string& tunnel_directory() { return forwarded_directory; }
 
 bool is_tunnel_lost() {
   if (!is_remote()) return false;
-  sockaddr_un address{};
-  address.sun_family = AF_UNIX;
-  (forwarded_directory + kTunnelControlSocket).copy(address.sun_path, sizeof address.sun_path - 1);
-  const UniqueFd probe(socket(AF_UNIX, SOCK_STREAM | SOCK_CLOEXEC, 0));
+  const UniqueFd probe = connect_to_ssh_socket(forwarded_directory + kTunnelControlSocket);
+  if (!probe.valid()) return true;
   const timeval timeout{1, 0};
   setsockopt(probe.get(), SOL_SOCKET, SO_RCVTIMEO, &timeout, sizeof timeout);
-  if (connect(probe.get(), reinterpret_cast<sockaddr*>(&address), sizeof address) != 0) return true;
   // ssh greets each client, unless it is about to exit.
   char greeting = 0;
   const ssize_t size = recv(probe.get(), &greeting, 1, 0);
