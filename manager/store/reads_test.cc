@@ -63,6 +63,18 @@ TEST_F(StoreTest, EndpointsByNameIdAndPrefix) {
   EXPECT_EQ(store_.endpoints().size(), 3U);
 }
 
+TEST_F(StoreTest, AHostThatJoinedAgainIsFoundByItsName) {
+  using enum Store::DownNamesakes;
+  Node again = test_node("zz");
+  again.description.hostname = "h3";
+  run(CreateNode{again});
+  const NodeId former = id_of<NodeId>("h3");
+  ASSERT_EQ(refusal(UpdateNode{.id = former, .status = NodeStatus{.state = NodeState::kDown}}), "");
+  EXPECT_EQ((*store_.find_node("h3"))->id, again.id);
+  EXPECT_EQ((*store_.find_node("h3", kManagers))->id, again.id);
+  EXPECT_THAT(store_.find_node("h3", kAll).error().message, HasSubstr(former.str() + " (down)"));
+}
+
 TEST_F(StoreTest, NodesByIdHostnameAndPrefix) {
   Node twin = test_node("zz");
   twin.description.hostname = "h3";

@@ -3,6 +3,7 @@
 #include <gmock/gmock.h>
 #include <gtest/gtest.h>
 
+#include "base/types/strings.h"
 #include "cli/commands/invocation.h"
 
 namespace shoal::cli {
@@ -55,10 +56,23 @@ TEST(OtherNodes, TheFlagBeforeTheContainerIsShoalsOwn) {
   EXPECT_THAT(exec.command, testing::ElementsAre("tool", "--node", "x"));
 }
 
+TEST(OtherNodes, EachCommandOnAContainerTakesTheFlag) {
+  for (const char* line :
+       {"stop --node h2 db", "container rm -f --node h2 db", "top --node h2 db -ef",
+        "cp --node h2 db:/a b", "attach --node h2 db", "container update --node h2 -m 1g db",
+        "network connect --node h2 net db", "stats --node h2", "commit --node h2 db"}) {
+    const std::vector<std::string_view> words = split(line, ' ');
+    const auto parsed = parse(std::vector<std::string>(words.begin(), words.end()));
+    ASSERT_TRUE(std::holds_alternative<Invocation>(parsed)) << line;
+    EXPECT_EQ(std::get<Invocation>(parsed).node, "h2") << line;
+  }
+}
+
 TEST(OtherNodes, FlagsThatWouldBeIgnoredAreRefused) {
   for (const auto& words :
        std::vector<std::vector<std::string>>{{"ps", "--node", "h2", "--all-nodes"},
                                              {"logs", "--node", "", "db"},
+                                             {"attach", "n", "--pid=2", "--name=a", "--node=h2"},
                                              {"service", "exec", "--node", "h2", "web", "true"}}) {
     const auto parsed = parse(words);
     ASSERT_TRUE(std::holds_alternative<Message>(parsed)) << words[0];

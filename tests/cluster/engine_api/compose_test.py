@@ -61,5 +61,62 @@ class DebianCompose(DockerTest):
         self.assertEqual(self.objects(), before)
 
 
+class SeveralHosts(DockerTest):
+    HOSTS = 2
+
+    @classmethod
+    def setUpClass(cls):
+        super().setUpClass()
+        cls.lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable", "net")
+        for host in cls.hosts:
+            cls.lab.shoal(host, "run", "-d", "--name", f"client-{host}", "--network", "net",
+                          "busybox", "sh", "-c", "trap 'exit 0' TERM; sleep 9999 & wait")
+
+    def up(self, host, project, check=True, **settings):
+        """Starts the service "api", whose page is the name of its host."""
+        service = {"image": "busybox", "networks": ["net"], "environment": {"WORD": host},
+                   "command": ["sh", "-c", "mkdir -p /data; " + SERVE], **settings}
+        file = self.files / f"{project}-{host}.yml"
+        file.write_text(json.dumps({"version": "2.4", "services": {"api": service},
+                                    "networks": {"net": {"external": True}},
+                                    "volumes": {"data": {}}}))
+        command = (COMPOSE, "-p", project, "-f", file)
+        self.addCleanup(run, *command, "down", "--volumes", env=self.environment(host))
+        return run(*command, "up", "-d", env=self.environment(host), check=check)
+
+    def page(self, host, name):
+        return self.lab.shoal(host, "exec", f"client-{host}", "wget", "-qO-", f"http://{name}/word",
+                              check=False).stdout.strip()
+
+    def assert_both_answer(self):
+        pages = set()
+        wait_until(lambda: pages.add(self.page("h1", "api")) or {"h1", "h2"} <= pages,
+                   "both hosts answer")
+
+    def test_the_service_has_all_containers_and_a_generated_name_the_own(self):
+        for host in self.hosts:
+            self.up(host, "app")
+        self.assert_both_answer()
+        name = self.docker("ps", "-f", "name=app", "--format", "{{.Names}}").stdout.strip()
+        for host in self.hosts:
+            self.assertEqual({self.page(host, name) for _ in range(6)}, {host})
+        self.docker("stop", name)
+        self.assertEqual((self.page("h1", name), self.page("h1", "api")), ("", "h2"))
+
+    def test_a_chosen_name_stays_unique(self):
+        self.up("h1", "named", container_name="mine")
+        refused = self.up("h2", "named", check=False, container_name="mine")
+        self.assertIn("already exists on network", refused.stderr)
+
+    def test_storage_needs_the_label(self):
+        self.up("h1", "db", volumes=["data:/data"])
+        refused = self.up("h2", "db", check=False, volumes=["data:/data"])
+        self.assertNotEqual(refused.returncode, 0)
+        self.assertIn("shoal.multi-host=true", refused.stderr)
+        for host in self.hosts:
+            self.up(host, "db", volumes=["data:/data"], labels={"shoal.multi-host": "true"})
+        self.assert_both_answer()
+
+
 if __name__ == "__main__":
     main()

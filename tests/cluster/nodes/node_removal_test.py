@@ -43,6 +43,20 @@ class Connected(RemovalTest):
 
 
 @slow
+class JoinedAgain(RemovalTest):
+    def test_the_name_means_the_new_node_except_for_a_removal(self):
+        self.on_h2("leave")
+        self.join()
+        wait_until(lambda: "h2 Down" in self.shoal("node", "ls", "--format",
+                                                   "{{.Hostname}} {{.Status}}"), "h2 has left", 60)
+        self.assertEqual(self.shoal("node", "inspect", "-f", "{{.ID}}", "h2"),
+                         self.on_h2("node", "inspect", "-f", "{{.ID}}", "self"))
+        wait_until(lambda: self.lab.shoal("h1", "ps", "--node", "h2"), "the new node answers")
+        refused = self.lab.shoal("h1", "node", "rm", "--force", "h2", check=False)
+        self.assertRegex(refused.stderr, r"is ambiguous: .* \(down\)")
+
+
+@slow
 class CutOff(RemovalTest):
     def test_the_tasks_stop_when_the_network_returns(self):
         self.start_database()

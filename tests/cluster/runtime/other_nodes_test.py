@@ -1,5 +1,5 @@
 #!/usr/bin/env python3
-"""`ps`, `logs`, `inspect` and `exec` with `--node`, and `ps --all-nodes`."""
+"""The commands with `--node`, and `ps --all-nodes`."""
 import json
 import os
 import re
@@ -170,12 +170,78 @@ class OtherNodes(DockerTest):
                 remedy = re.search("on node h3: use `shoal (.*)`", hint)[1]
                 self.assertIn(output,
                               self.shoal(*remedy.replace("COMMAND", "hostname").split()).stdout)
-        for host, verb in (("h2", "stop"), ("h4", "logs")):
-            self.assertIn("db is on node h3: run the command on that node",
-                          self.shoal(verb, "db", host=host, code=NOT_FOUND).stderr)
+        self.assertIn("db is on node h3: repeat the command with `--node h3`",
+                      self.shoal("stop", "db", code=NOT_FOUND).stderr)
+        self.assertIn("db is on node h3: run the command on that node",
+                      self.shoal("logs", "db", host="h4", code=NOT_FOUND).stderr)
         for host in ("h2", "h4"):
             self.assertEqual(self.shoal("logs", "first", host=host, code=NOT_FOUND).stderr,
                              "shoal: No such container: first: see `shoal ps -a`\n")
+
+    def test_a_container_is_controlled_from_a_manager(self):
+        def on_h3(verb, *rest, code=0):
+            return self.shoal(*verb.split(), "--node", "h3", *rest, code=code)
+
+        def fact(template, name="box"):
+            return self.shoal("inspect", "-f", template, name, host="h3").stdout.strip()
+        self.addCleanup(self.shoal, "rm", "-f", "box", "crate", host="h3")
+        self.start("h3", "box", "true", "--network", "net", "-p", "8123:80")
+        self.assertIn("sleep 9999", on_h3("top", "box").stdout)
+        self.assertEqual(on_h3("stats", "--no-stream", "--format", "{{.Name}}", "box").stdout,
+                         "box\n")
+        self.assertIn(":8123", on_h3("port", "box").stdout)
+        on_h3("container update", "--restart", "unless-stopped", "box")
+        self.assertEqual(fact("{{.HostConfig.RestartPolicy.Name}}"), "unless-stopped")
+        for verb, count in (("network connect", "2"), ("network disconnect", "1")):
+            on_h3(verb, "second", "box")
+            self.assertEqual(fact("{{len .NetworkSettings.Networks}}"), count)
+        self.assertIn("box", on_h3("rm", "box", code=CONFLICT).stderr)
+        # The container ignores SIGTERM, so the answer to `stop` comes after that to its start.
+        for verb, state in (("pause", "paused"), ("unpause", "running"), ("stop -t 3", "exited"),
+                            ("start", "running"), ("restart -t 0", "running"), ("kill", "exited")):
+            self.assertEqual(on_h3(verb, "box").stdout, "box\n")
+            self.assertEqual(fact("{{.State.Status}}"), state)
+        self.assertEqual(on_h3("wait", "box").stdout, "137\n")
+        self.shoal("rmi", on_h3("commit", "box").stdout.strip(), host="h3")
+        on_h3("rename", "box", "crate")
+        self.assertEqual(on_h3("rm", "crate").stdout, "crate\n")
+        self.shoal("inspect", "crate", host="h3", code=NOT_FOUND)
+        wait_until(lambda: "object=h3,box,/shoal.containers.Containers/Kill result=ok" in
+                   self.lab.log("h2", 1000), "the audit line")
+
+    def test_files_are_copied_both_ways(self):
+        sent, received = self.files / "sent", self.files / "received"
+        sent.write_bytes(os.urandom(3 << 20))
+        self.shoal("cp", "--node", "h3", sent, "db:/tmp/copy")
+        self.shoal("cp", "--node", "h3", "db:/tmp/copy", received)
+        self.assertTrue(received.read_bytes() == sent.read_bytes())
+        self.shoal("cp", "--node", "h3", "db:/none", received, code=NOT_FOUND)
+        self.assertIn("/proc", self.shoal("cp", "--node", "h3", sent, "db:/proc",
+                                          code=INVALID).stderr)
+
+    def test_attach_has_the_streams_and_the_exit_code(self):
+        self.addCleanup(self.shoal, "rm", "-f", "reader", host="h3")
+        self.start("h3", "reader", "read word; echo got $word; exit 4", "-i")
+        client = self.spawn(self.lab.command("h2", "shoal", "attach", "--node", "h3", "reader"),
+                            stdin=subprocess.PIPE, stdout=subprocess.PIPE, text=True)
+        self.assertEqual(client.communicate("fish\n", timeout=COMMAND_SECONDS)[0], "got fish\n")
+        self.assertEqual(client.returncode, 4)
+
+    def test_a_forced_removal_claims_no_container_of_another_node(self):
+        idle = self.shoal("inspect", "-f", "{{.Id}}", "idle", host="h3").stdout[:12]
+        for host, words, text in (("h2", ["db"], "db is on node h3"),
+                                  ("h4", ["db"], "db is on node h3"),
+                                  ("h2", [idle], "with `--node h3`"),
+                                  ("h2", ["--node", "h4", "db"], "with `--node h3`"),
+                                  ("h2", ["--node", "h9", "db"], "no such node")):
+            with self.subTest(host=host, words=words):
+                done = self.shoal("rm", "-f", *words, host=host, code=NOT_FOUND)
+                self.assertEqual(done.stdout, "")
+                self.assertIn(text, done.stderr)
+        for flags in ((), ("--node", "h3")):
+            done = self.shoal("rm", "-f", *flags, "none")
+            self.assertEqual(done.stdout, "")
+            self.assertIn("No such container: none", done.stderr)
 
     def test_a_worker_is_refused(self):
         for verb, *rest in COMMANDS:

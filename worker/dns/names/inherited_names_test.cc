@@ -41,6 +41,17 @@ class InheritedNamesTest : public ::testing::Test {
   InheritedNames inherited_;
 };
 
+TEST_F(InheritedNamesTest, AnotherHostsReplicaIsNoPredecessor) {
+  NameEntry own = entry("1", "app-api-1", 1);
+  own.aliases = {".per-host", "api"};
+  NameEntry other = entry("2", "app-api-1", 2);
+  other.aliases = {".per-host", "api", ".node.h2"};
+  process_.upsert(other);
+  restart();
+  daemon_.upsert(own);
+  EXPECT_EQ(resolve(process_, "api").size(), 2U);
+}
+
 TEST_F(InheritedNamesTest, StayUntilTheDaemonHasCaughtUp) {
   restart();
   daemon_.upsert(entry("1", "stays", 1));

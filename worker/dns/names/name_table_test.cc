@@ -107,6 +107,18 @@ TEST(NameTable, AStoppedContainerKeepsItsNamesForItsProject) {
   EXPECT_EQ(look_from(table, "test", "db"), is({"10.0.0.1"}));
 }
 
+TEST(NameTable, APerHostNameMeansThisHostsContainer) {
+  NameTable table;
+  table.upsert(entry("a", "2", "app-api-1", {"10.0.0.2"}, {".per-host", ".node.h2", "api"}));
+  EXPECT_EQ(look_from(table, "", "app-api-1"), is({"10.0.0.2"}));
+  table.reserve("app", "own", {{"a", {".host.app-api-1"}}});
+  EXPECT_EQ(look_from(table, "", "app-api-1"), kEmpty);  // It is stopped.
+  table.upsert(entry("a", "1", "app-api-1", {"10.0.0.1"}, {".per-host", "api"}));
+  EXPECT_EQ(look_from(table, "", "APP-api-1"), is({"10.0.0.1"}));
+  EXPECT_EQ(look_from(table, "", "app-api-1.anet"), is({"10.0.0.1"}));
+  EXPECT_THAT(look_from(table, "", "api").values, UnorderedElementsAre("10.0.0.1", "10.0.0.2"));
+}
+
 TEST(NameTable, OnlyANameWithSeveralOwnersIsAmbiguous) {
   NameTable table;
   const std::vector<NetworkId> networks = {net("a"), net("b")};
