@@ -42,11 +42,14 @@ class Backend final : public rpc::Handler {
   void open(std::shared_ptr<rpc::Stream> stream) override;
   void after(std::function<void()> work) override { cluster_.after(std::move(work)); }
 
+  const OverlayGateways& gateways() const { return *gateways_; }
+
   // A front door stops reading an upload for kRestore beyond this size.
   static size_t max_restore_bytes();
 
  private:
   rpc::Handler& cluster_;
+  const OverlayGateways* const gateways_;
   const AuditNames audit_names_;
   Routes routes_;
   BlockingRoutes agents_{routes_, *this};

@@ -22,6 +22,7 @@ class ImageSupply;
 namespace shoal::api {
 
 class Lifecycle;
+class OverlayGateways;
 struct Parts;
 using StreamPtr = std::shared_ptr<rpc::Stream>;
 
@@ -82,6 +83,7 @@ struct ExternalContext {
   Clock& clock;
   const Parts& parts;
   std::string run_dir;
+  const OverlayGateways* gateways = nullptr;
 };
 
 // Each function is in the file of its name. The second argument must outlive `routes`.

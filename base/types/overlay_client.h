@@ -21,6 +21,7 @@ inline constexpr uint32_t kClientHopLimit = 255;
 
 // Every client has this address on each of its links. The gateway translates it.
 Ip client_address(Family family);
+inline bool is_client_address(const Ip& ip) { return ip == client_address(ip.family()); }
 
 // Addresses that a machine reaches without the overlay.
 struct UsedPrefix {

@@ -15,6 +15,7 @@
 #include <memory>
 #include <set>
 
+#include "base/types/overlay_client.h"
 #include "base/codec/unicode.h"
 #include "base/runtime/socket_address.h"
 #include "base/runtime/unique_fd.h"
@@ -108,7 +109,8 @@ Result<std::vector<InterfaceAddress>> interface_addresses() {
     if (item->ifa_addr == nullptr || (item->ifa_flags & IFF_UP) == 0) continue;
     if (bridges.contains(item->ifa_name)) continue;
     const Result<HostPort> address = host_port(item->ifa_addr);
-    if (address && !floating.contains(address->ip)) out.push_back({item->ifa_name, address->ip});
+    if (!address || floating.contains(address->ip) || is_client_address(address->ip)) continue;
+    out.push_back({item->ifa_name, address->ip});
   }
   return out;
 }

@@ -122,6 +122,8 @@ FieldLayout layout_of(Field field) {
     case kIpDaddr:         return {L::kNetworkHeader, 16, 4, T::kIpv4, kNetwork};
     case kIp6Saddr:        return {L::kNetworkHeader, 8, 16, T::kIpv6, kNetwork};
     case kIp6Daddr:        return {L::kNetworkHeader, 24, 16, T::kIpv6, kNetwork};
+    case kIpTtl:           return {L::kNetworkHeader, 8, 1, T::kInteger, kNetwork};
+    case kIp6HopLimit:     return {L::kNetworkHeader, 7, 1, T::kInteger, kNetwork};
     case kIpFragment:      return {L::kNetworkHeader, 6, 2, T::kInteger, kNetwork};
     case kIp6Fragment:     return {L::kExtensionHeader, 44, 2, T::kInteger, kNetwork};
     case kSport:           return {L::kTransportHeader, 0, 2, T::kService, kNetwork};

@@ -46,6 +46,9 @@ enum Field : uint8_t {
   kIpDaddr,
   kIp6Saddr,
   kIp6Daddr,
+  // These two need a match on an address of their family first.
+  kIpTtl,
+  kIp6HopLimit,
   // These two need a match on the protocol first. The second ends a rule without such a header.
   kIpFragment,   // ip frag-off: the flags and the offset
   kIp6Fragment,  // the offset and the flags of a fragment header

@@ -16,6 +16,7 @@
 #include <map>
 #include <set>
 
+#include "base/types/overlay_client.h"
 #include "vxlan/netlink/child_link.h"
 #include "vxlan/netlink/ipv6_support.h"
 
@@ -364,6 +365,7 @@ Result<std::vector<Prefix>> dump_destinations(NetlinkSocket& socket, std::string
               (route.rtm_flags & RTM_F_CLONED) != 0) {
             return;
           }
+          if (is_client_address(attributes.ip(RTA_PREFSRC).value_or(Ip()))) return;
           if (except && attributes.number<uint32_t>(RTA_OIF) == except) return;
           if (destination) values.push_back(Prefix{*destination, route.rtm_dst_len});
           // Any other gateway is inside the destination of a route.

@@ -23,9 +23,9 @@ Result<NamespaceState> dump_marked(NetlinkSocket& socket);
 // The link that holds `ip`, or kNotFound.
 Result<Link> find_link_with_address(NetlinkSocket& socket, const Ip& ip);
 // What the main table sends somewhere: destinations of unicast routes of both families, without
-// default routes. Those through bridges of ours count: no overlay has a route in a host's
-// namespace, and none is to be drawn over a network that a host has for itself. Routes
-// through the interface `except_link` are left out. An `onlink` gateway counts as a destination.
+// default routes. Those through bridges of ours count, because no overlay may get a subnet that a
+// host has for itself. Routes into overlays, and those through the interface `except_link`, are
+// left out. An `onlink` gateway counts as a destination.
 Result<std::vector<Prefix>> dump_destinations(NetlinkSocket& socket,
                                               std::string_view except_link = "");
 // One link by name, or kNotFound.

@@ -5,6 +5,7 @@
 #include "base/runtime/log.h"
 #include "base/types/strings.h"
 #include "model/container/ipv6_option.h"
+#include "model/overlay_client.h"
 #include "model/rules/rules.h"
 #include "worker/host/drivers/endpoint_options.h"
 #include "worker/host/publish/publish.h"
@@ -20,6 +21,13 @@ bool may_add_subnet(const AssignmentChange& change) {
   return std::ranges::any_of(change.update.networks, [](const manager::Network& network) {
     return network.update.id != 0 && network.subnets.size() > 1;
   });
+}
+
+// The runtime of a handed-over endpoint provides the default route, and a client's gateway must
+// lead nowhere but into its overlay.
+bool needs_default_route(const Attachment& record, const manager::Network& overlay) {
+  return !overlay.spec.internal && !record.handed_over &&
+         manager::client_kind(record.endpoint.spec).empty();
 }
 
 }  // namespace
@@ -238,7 +246,7 @@ void OverlayDriver::join(const Attachment& record, const Done<void>& done) {
                                    ": detach one, or use another host or network"));
   }
   const manager::Network* const overlay = network(id);
-  const bool needs_gateway = overlay != nullptr && !overlay->spec.internal && !record.handed_over;
+  const bool needs_gateway = overlay != nullptr && needs_default_route(record, *overlay);
   const Status room = needs_gateway ? ports_.ways_out.check_room(record.space) : ok_status();
   // A container that only restarts is better off without a way out than stopped.
   if (!room || !needs_gateway || ports_.sandboxes.leases().holds(record.endpoint.id))
@@ -258,8 +266,7 @@ void OverlayDriver::update(const NamespaceRef& space) {
     const manager::Network* const overlay = network(endpoint.network_id);
     known = known && overlay != nullptr;
     if (overlay == nullptr) continue;
-    // The runtime of a handed-over endpoint provides the default route.
-    if (!overlay->spec.internal && !local->record.handed_over) {
+    if (needs_default_route(local->record, *overlay)) {
       priority = std::max(priority.value_or(INT32_MIN), endpoint.spec.gateway_priority);
     }
     for (const manager::Subnet& subnet : overlay->subnets) subnets.push_back(subnet.prefix);

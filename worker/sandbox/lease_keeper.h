@@ -49,6 +49,9 @@ class LeaseKeeper final : public ContainerLeases {
   // With `hold`, an attached endpoint's lease becomes held.
   LeaseReport report(const manager::Endpoint& endpoint, bool hold);
 
+  // Holds a lease that no container stores. It must precede the start of the lease's driver.
+  void adopt(const StoredLease& lease) { entries_.try_emplace(lease.endpoint.id, Entry{lease}); }
+
   // The attach state machine and the drivers call the remaining methods.
   void attach(Scope scope, AttachRequest request, std::function<void(Result<Attached>)> done);
   // Renames a parked lease.

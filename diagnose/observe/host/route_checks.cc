@@ -8,6 +8,7 @@
 #include <thread>
 
 #include "base/codec/unicode.h"
+#include "base/types/overlay_client.h"
 #include "base/runtime/files.h"
 #include "base/runtime/thread_start.h"
 #include "diagnose/observe/host/checks.h"
@@ -50,6 +51,7 @@ Result<std::vector<HostRoute>> read_main_routes(
     }
     const HostRoute& link = by_link[attributes.number<int>(RTA_OIF).value_or(0)];
     if (link.link == vxlan::kIngressLink) return;
+    if (is_client_address(attributes.ip(RTA_PREFSRC).value_or(Ip()))) return;
     const std::optional<Ip> gateway = attributes.ip(RTA_GATEWAY);
     if (destination) {
       out.push_back({{*destination, header.rtm_dst_len}, link.link, gateway, link.own_link});
