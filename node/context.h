@@ -12,6 +12,7 @@
 #include "api/backend/cluster_router.h"
 #include "diagnose/observe/flows/recorder.h"
 #include "node/address/host_watch.h"
+#include "node/exposure/exposed_networks.h"
 #include "node/host_part.h"
 #include "node/identity/certificate_keeper.h"
 #include "node/interruption.h"
@@ -78,6 +79,8 @@ struct Context {
   std::unique_ptr<worker::ImageSupply> image_supply;
   std::unique_ptr<worker::ImageKeeper> image_keeper;
   std::unique_ptr<diagnose::FlowRecorder> flows;
+  std::unique_ptr<api::OverlayGateways> gateways;
+  std::unique_ptr<ExposedNetworks> exposed;
   std::unique_ptr<api::Backend> backend;
   std::unique_ptr<WorkerPart> worker;
   std::unique_ptr<ManagerPart> manager;

@@ -104,6 +104,10 @@ Status Node::start() {
   c.host_watch->set_settings(address_settings(c.config));
   SHOAL_TRY(start_host());
   start_containers();
+  const std::vector<worker::StoredLease> leases = SHOAL_TRY(c.exposed->restore());
+  c.on_strand([&] {
+    for (const worker::StoredLease& lease : leases) c.host->sandboxes().leases().adopt(lease);
+  });
   // The parts queue work as soon as they run, and that work must wait until the start has ended.
   const auto started = std::make_shared<std::promise<Status>>();
   c.lifecycle.post([&c, started] {
@@ -115,6 +119,8 @@ Status Node::start() {
   c.containers->start();
   c.on_strand([&] {
     c.host->finish_restoring([&c] { return c.worker ? &c.worker->worker() : nullptr; });
+    if (!c.parts.in_cluster) c.exposed->remove_all();
+    c.exposed->start();
     schedule_tick();
   });
   return ok_status();
@@ -189,10 +195,13 @@ void Node::start_containers() {
   c.image_supply =
       std::make_unique<worker::ImageSupply>(c.containers->images(), make_supply_ports(c));
   c.image_keeper = std::make_unique<worker::ImageKeeper>(*c.image_supply, *c.containers);
-  c.backend = std::make_unique<api::Backend>(
-      *this, c.router, *c.containers, *c.image_supply, *c.streams,
-      api::ExternalContext{c.strand, c.clock, c.parts, c.paths.run_dir},
-      std::bind_front(&Node::add_routes, this));
+  api::ExternalContext external{c.strand, c.clock, c.parts, c.paths.run_dir};
+  c.gateways = std::make_unique<api::OverlayGateways>(external, c.attachments.for_containers());
+  external.gateways = c.gateways.get();
+  c.exposed = std::make_unique<ExposedNetworks>(c.paths, *c.gateways);
+  c.backend =
+      std::make_unique<api::Backend>(*this, c.router, *c.containers, *c.image_supply, *c.streams,
+                                     external, std::bind_front(&Node::add_routes, this));
 }
 
 void Node::add_routes(api::BlockingRoutes& routes, api::BlockingRoutes& diagnoses) {
@@ -222,6 +231,7 @@ void Node::add_routes(api::BlockingRoutes& routes, api::BlockingRoutes& diagnose
   diagnose::add_flow_routes(routes, agent, *c.flows);
   diagnose::add_metrics_routes(routes, agent, *c.flows);
   diagnose::add_flows_route(diagnoses);
+  c.exposed->add_routes(routes.routes());
   add_bugreport_routes(routes, c.paths);
   add_create_network_route(routes, c.router);
   add_migration_route(routes, c.paths, c.config.dockerd_socket.value_or(""));
@@ -253,6 +263,7 @@ void Node::stop() {
   if (c.backend) c.backend->stop_diagnostics();
   c.streams->join();
   c.log_streams->join();
+  if (c.exposed) c.exposed->stop();
   if (c.flows) c.flows->stop();
   if (c.containers) c.containers->stop();
   c.on_strand([&c] {
@@ -313,8 +324,8 @@ void Node::join(control::JoinRequest request, api::Done<control::JoinResponse> d
 }
 
 void Node::leave(bool force, api::Done<control::LeaveResponse> done) {
-  context_.daemon_steps->queue_leave(force, [done = std::move(done)](const Status& left) {
-    done(empty_response<control::LeaveResponse>(left));
+  context_.daemon_steps->queue_leave(force, [this, done = std::move(done)](const Status& left) {
+    context_.exposed->after([done, left] { done(empty_response<control::LeaveResponse>(left)); });
   });
 }
 

@@ -386,7 +386,10 @@ class RealDaemon final : public membership::DaemonSteps {
   void on_strand(const std::function<void()>& work) override {
     context_.on_strand([&] {
       work();
-      context_.parts.in_cluster = context_.member.identity().has_value();
+      const bool in_cluster = context_.member.identity().has_value();
+      if (std::exchange(context_.parts.in_cluster, in_cluster) && !in_cluster) {
+        context_.exposed->remove_all();
+      }
       context_.parts.locked = context_.member.locked();
     });
   }

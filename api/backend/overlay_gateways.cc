@@ -57,6 +57,8 @@ OverlayGateways::OverlayGateways(ExternalContext context, worker::ContainerNetwo
       calls_(std::move(networks), context_.parts.stopping),
       next_number_(static_cast<uint64_t>(context_.clock.wall().nanoseconds)) {}
 
+bool OverlayGateways::is_stopping() const { return context_.parts.stopping.stop_requested(); }
+
 std::string OverlayGateways::netns_of(uint64_t number) const {
   const std::filesystem::path directory = context_.run_dir + kGatewayDirectory;
   return (directory / std::to_string(number)).string();
@@ -80,7 +82,7 @@ Result<worker::Attached> OverlayGateways::attach(const std::string& netns,
   control::AttachRequest request;
   request.set_network(network);
   request.set_netns(netns);
-  request.set_ifname(worker::kGatewayInterface);
+  request.set_ifname(worker::kGatewayUplink);
   request.mutable_spec()->set_name(name);
   (*request.mutable_spec()->mutable_driver_options())[manager::kClientOption] = kind;
   return calls_.lease(std::move(request), std::move(claim), deadline);
@@ -140,7 +142,7 @@ Result<GatewayView> OverlayGateways::describe(const Gateway& gateway) const {
   // The MTU follows the paths to the other nodes.
   const vxlan::NamespaceFd netns = SHOAL_TRY(vxlan::NamespaceFd::open(gateway.netns));
   vxlan::NetlinkSocket socket = SHOAL_TRY(vxlan::NetlinkSocket::open(netns));
-  const Result<vxlan::Link> link = vxlan::get_link(socket, std::string(worker::kGatewayInterface));
+  const Result<vxlan::Link> link = vxlan::get_link(socket, std::string(worker::kGatewayUplink));
   if (!link) return unavailable(link.error().message);
   view.mtu = link->mtu;
   if (view.mtu < vxlan::kMinLinkMtuV6) {

@@ -61,6 +61,7 @@ class OverlayGateways {
                                   const std::string& kind, const std::string& name,
                                   std::optional<worker::LeaseClaim> claim,
                                   rpc::Deadline deadline) const;
+  bool is_stopping() const;
   const worker::NetworkCalls& calls() const { return calls_; }
 
  private:

@@ -69,6 +69,7 @@ enum CodeTrait : uint8_t {
   X(kDrainWaiting, "drain-waiting", kHealth, kWarning, 0) \
   X(kEspBehindNat, "esp-behind-nat", kHealth, kWarning, 0) \
   X(kEvictionHeld, "eviction-held", kHealth, kWarning, 0) \
+  X(kExposeFailed, "expose-failed", kHealth, kWarning, 0) \
   X(kFirewallBypassesDocker, "firewall-bypasses-docker", kFirewall, kWarning, 0) \
   X(kFirewallCheckFailed, "firewall-check-failed", kFirewall, kWarning, 0) \
   X(kFirewallDropsTraffic, "firewall-drops-traffic", kFirewall, kError, kRechecked) \

@@ -20,6 +20,7 @@
 #include "cli/client/containers/container_commands.h"
 #include "cli/client/containers/container_control.h"
 #include "cli/client/filters.h"
+#include "cli/client/networks/expose_commands.h"
 #include "cli/client/networks/network_commands.h"
 #include "cli/client/registries/registry_commands.h"
 #include "cli/client/remote/vpn_command.h"
@@ -325,6 +326,10 @@ class Executor {
     return connect_network(client_, command);
   }
 
+  Status operator()(const NetworkExposeCommand& command) {
+    return execute_expose_command(client_, output_, command, out_);
+  }
+
   Status operator()(const NetworkInspectCommand& command) {
     Value::Array items;
     for (const auto& name : command.networks) {
@@ -356,8 +361,8 @@ class Executor {
     control::ListEndpointsRequest request;
     request.set_network(command.network);
     const auto response = SHOAL_TRY(client_.call(kListEndpoints, request));
-    const auto networks = SHOAL_TRY(network_names());
-    const auto hostnames = hostnames_of_members();
+    const auto networks = SHOAL_TRY(network_names(client_));
+    const auto hostnames = hostnames_of_members(client_);
     Value::Array rows;
     for (const auto& endpoint : response.endpoints()) {
       const auto network = networks.find(endpoint.network_id());
@@ -463,23 +468,6 @@ class Executor {
     return ok_status();
   }
 
-  Result<std::map<std::string, std::string>> network_names() {
-    const auto response = SHOAL_TRY(client_.call(kListNetworks, control::ListNetworksRequest()));
-    std::map<std::string, std::string> names;
-    for (const auto& network : response.networks()) names[network.id()] = network.spec().name();
-    return names;
-  }
-  // A worker may not list nodes, but knows its fellow members.
-  std::map<std::string, std::string> hostnames_of_members() {
-    std::map<std::string, std::string> names;
-    const auto status = client_.call(kStatus, control::StatusRequest());
-    if (!status) return names;
-    names[status->node().id()] = status->node().description().hostname();
-    for (const auto& member : status->members()) names[member.node_id()] = member.hostname();
-    return names;
-  }
-
-  const Invocation& invocation_;
   const Output& output_;
   Client& client_;
   std::string& out_;

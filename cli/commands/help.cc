@@ -42,6 +42,7 @@ constexpr HelpRow kHelpExamples[] = {
     {"exec", "-it web sh"},
     {"network create", "-d overlay --opt encrypted backend"},
     {"node update", "--label-add disk=ssd h2"},
+    {"network expose", "shop"},
     {"network update", "--opt encrypted ingress"},
     {"network update", "--subnet-add 10.20.1.0/24 backend"},
     {"secret create", "db_password password.txt"},

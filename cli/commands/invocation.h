@@ -133,6 +133,11 @@ struct NetworkConnectCommand {
   std::string endpoint;
   EndpointFlags flags;
 };
+struct NetworkExposeCommand {
+  std::optional<std::string> network;  // none: list the exposed networks
+  std::string name;
+  bool undo = false;
+};
 struct NetworkInspectCommand {
   std::vector<std::string> networks;
 };
@@ -187,17 +192,16 @@ struct VpnCommand {
   std::string name;  // of the endpoint; it may be empty
 };
 
-using Command =
-    std::variant<InitCommand, UpdateCommand, UnlockCommand, UnlockKeyCommand, JoinCommand,
-                 LeaveCommand, JoinTokenCommand, StatusCommand, NodeListCommand, NodeInspectCommand,
-                 NodeRoleCommand, NodeUpdateCommand, NodeRemoveCommand, NetworkCreateCommand,
-                 NetworkListCommand, NetworkPruneCommand, NetworkConnectCommand,
-                 NetworkInspectCommand, NetworkRemoveCommand, AttachCommand, DetachCommand,
-                 EndpointListCommand, EndpointInspectCommand, RaftStatusCommand, RaftYieldCommand,
-                 RaftForgetCommand, BackupCommand, RestoreCommand, DockerCommand, ContainerCommand,
-                 VolumeCommand, ServiceCommand, ContainerControlCommand, FileCommand,
-                 RegistryCommand, StorageCommand, SystemCommand, CaCommand, DiagnoseCommand,
-                 MigrateCommand, DeployCommand, PortForwardCommand, VpnCommand, ProjectCommand>;
+using Command = std::variant<
+    InitCommand, UpdateCommand, UnlockCommand, UnlockKeyCommand, JoinCommand, LeaveCommand,
+    JoinTokenCommand, StatusCommand, NodeListCommand, NodeInspectCommand, NodeRoleCommand,
+    NodeUpdateCommand, NodeRemoveCommand, NetworkCreateCommand, NetworkListCommand,
+    NetworkPruneCommand, NetworkConnectCommand, NetworkExposeCommand, NetworkInspectCommand,
+    NetworkRemoveCommand, AttachCommand, DetachCommand, EndpointListCommand, EndpointInspectCommand,
+    RaftStatusCommand, RaftYieldCommand, RaftForgetCommand, BackupCommand, RestoreCommand,
+    DockerCommand, ContainerCommand, VolumeCommand, ServiceCommand, ContainerControlCommand,
+    FileCommand, RegistryCommand, StorageCommand, SystemCommand, CaCommand, DiagnoseCommand,
+    MigrateCommand, DeployCommand, PortForwardCommand, VpnCommand, ProjectCommand>;
 
 struct Invocation {
   std::string socket;

@@ -72,6 +72,32 @@ class NetworkCommands : CommandBuilder {
     remove->add_flag("-f,--force", remove_command->force, "Ignore networks that do not exist");
     add_network_update(network);
     add_network_uses(network);
+    add_network_expose(network);
+  }
+
+  void add_network_expose(CLI::App* network) {
+    auto [expose, command] = leaf<NetworkExposeCommand>(
+        network, "expose", "Let all users of this node connect into an overlay network");
+    CLI::Option* const named = expose->add_option_function<std::string>(
+        "NETWORK", [command = command](const std::string& name) { command->network = name; },
+        "Network name or ID; without it, list the exposed networks");
+    expose
+        ->add_option("--name", command->name,
+                     "Name of this node's endpoint in network policies (default: host-HOSTNAME)")
+        ->needs(named);
+    expose->add_option("--format", invocation_.output.format,
+                       "Format the output with a Go template, or 'json'");
+    expose->add_flag("--json", invocation_.output.json, "Print JSON");
+    expose->add_flag("-q,--quiet", invocation_.output.quiet,
+                     "Print nothing, or only the names in a list");
+    auto [unexpose, undo] = leaf<NetworkExposeCommand>(
+        network, "unexpose", "Stop this node's users from connecting into an overlay network");
+    undo->undo = true;
+    unexpose
+        ->add_option_function<std::string>(
+            "NETWORK", [undo = undo](const std::string& name) { undo->network = name; },
+            "Network name or ID")
+        ->required();
   }
 
   void add_network_update(CLI::App* network) {

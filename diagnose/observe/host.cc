@@ -15,10 +15,10 @@
 #include <memory>
 #include <set>
 
-#include "base/types/overlay_client.h"
 #include "base/codec/unicode.h"
 #include "base/runtime/socket_address.h"
 #include "base/runtime/unique_fd.h"
+#include "base/types/overlay_client.h"
 #include "base/version/version.h"
 #include "manager/scheduler/scheduler.h"
 #include "model/command.h"

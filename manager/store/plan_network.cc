@@ -5,6 +5,7 @@
 #include "manager/store/store.h"
 #include "model/ingress.h"
 #include "model/ipam/subnet_plan.h"
+#include "model/overlay_client.h"
 #include "model/rules/rules.h"
 
 namespace shoal::manager {
@@ -145,8 +146,15 @@ Error Store::in_use(const NetworkState& state) const {
   if (state.endpoints.size() > kNamedInRefusal) {
     names += " and " + std::to_string(state.endpoints.size() - kNamedInRefusal) + " more";
   }
-  return conflict("network \"" + state.network.spec.name + "\" is in use by " + names +
-                  ": detach them first");
+  const auto is_exposed = [](const auto& each) {
+    return client_kind(each.second->spec) == kHostClient;
+  };
+  const std::string& name = state.network.spec.name;
+  std::string remedy = "detach them first";
+  if (std::ranges::all_of(state.endpoints, is_exposed)) {
+    remedy = "run `shoal network unexpose " + name + "` there first";
+  }
+  return conflict("network \"" + name + "\" is in use by " + names + ": " + remedy);
 }
 
 }  // namespace shoal::manager

@@ -16,6 +16,7 @@
 #include "base/types/number.h"
 #include "containers/engine/container_shutdown.h"
 #include "containers/host/host_shutdown.h"
+#include "node/exposure/exposed_networks.h"
 #include "node/host/overlay_removal.h"
 #include "node/process/daemon_locks.h"
 #include "vxlan/filter/dns_table.h"
@@ -257,6 +258,7 @@ Status clean_up(const Paths& paths) {
   collect(worker::apply_docker_forward(paths.run_dir, {}), "cannot remove the chain SHOAL-FORWARD",
           errors);
   clear_attached_namespaces(paths, errors);
+  collect(clean_up_exposed_networks(paths), "cannot remove the exposed networks", errors);
   remove_run_dir(paths, errors);
 
   for (const Error& error : errors.errors()) {

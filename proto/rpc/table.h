@@ -183,6 +183,11 @@
   SHOAL_RESOURCES_RPC(X, PruneNetworks, kWrite, PruneRequest, resources, Pruned) \
   SHOAL_RESOURCES_RPC(X, PruneContainers, kWrite, PruneRequest, resources, Pruned) \
   SHOAL_RESOURCES_RPC(X, PruneVolumes, kWrite, PruneRequest, resources, Pruned) \
+  SHOAL_RESOURCES_RPC(X, ExposeNetwork, kWrite, ExposeNetworkRequest, resources, ExposedNetwork) \
+  SHOAL_RESOURCES_RPC(X, UnexposeNetwork, kWrite, UnexposeNetworkRequest, \
+                      resources, UnexposeNetworkResponse) \
+  SHOAL_RESOURCES_RPC(X, ListExposedNetworks, kRead, ListExposedNetworksRequest, \
+                      resources, ListExposedNetworksResponse) \
   SHOAL_RESOURCES_RPC(X, CreateScopedNetwork, kWrite, CreateScopedNetworkRequest, \
                       control, CreateNetworkResponse)
 

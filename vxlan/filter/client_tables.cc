@@ -28,11 +28,11 @@ nft::Table render_gateway_table(uint16_t dns_port) {
                               .dnat_with_port(Ip::v4({127, 0, 0, 11}), dns_port));
   }
   // It follows the chain of shoal-vip, which refuses a virtual IP without backends.
-  const Chain forward{"forward",
-                      Hook{kFilter, kForward, 10},
-                      {Rule().has(kCtState, kEstablished | kRelated).accept(),
-                       from_client().is_not(kOifname, kClientLink).has(kCtState, kNew).accept(),
-                       Rule().drop()}};
+  const Chain forward{
+      "forward",
+      Hook{kFilter, kForward, 10},
+      {Rule().has(kCtState, kEstablished | kRelated).accept(),
+       from_client().is_not(kOifname, kClientLink).has(kCtState, kNew).accept(), Rule().drop()}};
   // A reply outside the TCP window is not translated, and the gateway would answer it with a reset.
   const Chain input{
       "input", Hook{kFilter, kInput, 0}, {Rule().protocol(kTcp).has(kCtState, kInvalid).drop()}};

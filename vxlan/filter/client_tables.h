@@ -3,8 +3,8 @@
 // "inet shoal-gateway" is in the gateway's namespace. It admits only the client's own packets,
 // masquerades them, and lets only their replies return.
 //
-// "inet shoal-exposed" is on a node with exposed networks. It keeps forwarded packets off the links.
-// It also drops packets that would make the node's servers answer into an overlay.
+// "inet shoal-exposed" is on a node with exposed networks. It keeps forwarded packets off the
+// links. It also drops packets that would make the node's servers answer into an overlay.
 #pragma once
 
 #include <cstdint>

@@ -105,9 +105,10 @@ Status check_client_route(vxlan::NetlinkSocket& socket, int link, const Prefix& 
     chosen = vxlan::Attributes::of<rtmsg>(part).number<int32_t>(RTA_OIF).value_or(0);
   });
   if (found && chosen == link) return ok_status();
-  return conflict(format("a routing rule of this host diverts subnet {0}: run `ip {1} rule add to "
-                         "{0} lookup main`",
-                         subnet.str(), subnet.ip.is_v4() ? "-4" : "-6"));
+  return conflict(
+      format("a routing rule of this host diverts subnet {0}: run `ip {1} rule add to "
+             "{0} lookup main`",
+             subnet.str(), subnet.ip.is_v4() ? "-4" : "-6"));
 }
 
 }  // namespace
@@ -125,7 +126,7 @@ Status route_gateway(const vxlan::NamespaceFd& gateway, std::span<const Prefix> 
   const bool ipv6 = clients.back().is_v6();
   SHOAL_TRY(vxlan::run_in_namespace(gateway, [ipv6]() -> Status {
     // A new namespace inherits the host's IPv4 settings, in which "all" and "default" may differ.
-    for (const char* const link : {kClientLink, kGatewayInterface}) {
+    for (const char* const link : {kClientLink, kGatewayUplink}) {
       SHOAL_TRY(vxlan::write_sysctl(format("net/ipv4/conf/{}/forwarding", link), "1", false));
     }
     SHOAL_TRY(
@@ -178,12 +179,13 @@ Status connect_host(const vxlan::NamespaceFd& gateway, const std::string& link,
   const vxlan::NamespaceFd host = SHOAL_TRY(vxlan::NamespaceFd::open_own());
   vxlan::NetlinkSocket outside = SHOAL_TRY(vxlan::NetlinkSocket::open_here());
   vxlan::NetlinkSocket inside = SHOAL_TRY(vxlan::NetlinkSocket::open(gateway));
-  const vxlan::Link overlay = SHOAL_TRY(vxlan::get_link(inside, std::string(kGatewayInterface)));
+  const vxlan::Link overlay = SHOAL_TRY(vxlan::get_link(inside, std::string(kGatewayUplink)));
   const Result<vxlan::Link> found = vxlan::get_link(outside, link);
   if (found && !is_host_end(*found)) {
-    return conflict(format("interface {} already leads to a network of that name: stop the `shoal "
-                           "vpn` that created it",
-                           link));
+    return conflict(
+        format("interface {} already leads to a network of that name: stop the `shoal "
+               "vpn` that created it",
+               link));
   }
   vxlan::Plan plan;
   const bool paired = found && vxlan::get_link(inside, std::string(kClientLink)).ok();

@@ -16,7 +16,7 @@
 namespace shoal::worker {
 
 // The gateway's interface on its overlay.
-inline constexpr char kGatewayInterface[] = "eth0";
+inline constexpr char kGatewayUplink[] = "eth0";
 
 // Replaces the table unless the namespace has exactly this one.
 Status ensure_nft_table(const vxlan::NamespaceFd& space, vxlan::nft::Table table);

@@ -37,6 +37,23 @@ Result<control::ListNetworksResponse> list_networks(Client& client,
   return list_filtered(client, kListNetworks, kFindNetworks, {}, filters);
 }
 
+Result<std::map<std::string, std::string>> network_names(Client& client) {
+  const auto response = SHOAL_TRY(client.call(kListNetworks, control::ListNetworksRequest()));
+  std::map<std::string, std::string> names;
+  for (const auto& network : response.networks()) names[network.id()] = network.spec().name();
+  return names;
+}
+
+// A worker may not list nodes, but knows its fellow members.
+std::map<std::string, std::string> hostnames_of_members(Client& client) {
+  std::map<std::string, std::string> names;
+  const auto status = client.call(kStatus, control::StatusRequest());
+  if (!status) return names;
+  names[status->node().id()] = status->node().description().hostname();
+  for (const auto& member : status->members()) names[member.node_id()] = member.hostname();
+  return names;
+}
+
 Status remove_networks(Client& client, const NetworkRemoveCommand& command, std::string& out) {
   for (const std::string& name : command.networks) {
     control::RemoveNetworkRequest request;

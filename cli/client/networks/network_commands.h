@@ -1,6 +1,7 @@
 // What `shoal network` does beyond one call.
 #pragma once
 
+#include <map>
 #include <string>
 
 #include "cli/client/client.h"
@@ -12,6 +13,9 @@ Result<control::CreateNetworkResponse> create_network(Client& client,
                                                       const NetworkCreateCommand& command);
 Result<control::ListNetworksResponse> list_networks(Client& client,
                                                     const std::vector<std::string>& filters);
+// These two map IDs to names.
+Result<std::map<std::string, std::string>> network_names(Client& client);
+std::map<std::string, std::string> hostnames_of_members(Client& client);
 Status remove_networks(Client& client, const NetworkRemoveCommand& command, std::string& out);
 // Removes every network that nothing is on and the filters match, after asking (on standard input)
 // unless forced; adds what was removed to `out`.

@@ -8,9 +8,9 @@
 #include <thread>
 
 #include "base/codec/unicode.h"
-#include "base/types/overlay_client.h"
 #include "base/runtime/files.h"
 #include "base/runtime/thread_start.h"
+#include "base/types/overlay_client.h"
 #include "diagnose/observe/host/checks.h"
 #include "diagnose/observe/kernel_lookups.h"
 #include "model/host_bridge.h"
