@@ -151,5 +151,6 @@ nav:
           - adr/0037-a-service-stays-with-its-data.md
           - adr/0038-the-leader-runs-a-move.md
           - adr/0039-bulk-data-takes-its-own-connection.md
+          - adr/0040-clients-enter-through-a-gateway.md
           - adr/0041-the-operators-nat-rules-come-first.md
           - adr/0042-a-live-cluster-outranks-a-restore.md
