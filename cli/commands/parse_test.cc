@@ -207,6 +207,14 @@ TEST(Parse, EndpointCommands) {
   EXPECT_EQ(detach.network + "/" + detach.endpoint, "shop/web");
 }
 
+TEST(Parse, NetworkExpose) {
+  const auto expose = command<NetworkExposeCommand>({"network", "expose", "--name", "me", "shop"});
+  EXPECT_EQ(expose.network.value_or("") + "/" + expose.name, "shop/me");
+  EXPECT_FALSE(expose.undo);
+  EXPECT_FALSE(command<NetworkExposeCommand>({"network", "expose"}).network.has_value());
+  EXPECT_TRUE(command<NetworkExposeCommand>({"network", "unexpose", "shop"}).undo);
+}
+
 TEST(Parse, StateCommands) {
   EXPECT_TRUE(command<InitCommand>({"init", "--force-new-cluster"}).force_new_cluster);
   EXPECT_FALSE(command<InitCommand>({"init"}).force_new_cluster);

@@ -60,16 +60,21 @@ def data_path(options, swarm, ours):
         if swarm:
             pids = [swarm.container(i, f"dp{i}", "peernet") for i in (1, 2)]
             systems["docker"] = [swarm.place(i, f"dp{i}", pid) for i, pid in zip((1, 2), pids)]
+        host(1, "shoal", "network", "expose", "shop")
+        stack.callback(host, 1, "shoal", "network", "unexpose", "shop")
         if not options.targets:
             systems["host"] = [host_place(number) for number in (1, 2)]
         for _, server in systems.values():
             stack.enter_context(servers(server))
-        throughput = paired.throughput(options.traffic_seconds, {
-            name: (client, server.address, 5201) for name, (client, server) in systems.items()})
+        paths = {name: (client, server.address, 5201) for name, (client, server) in systems.items()}
+        paths["exposed"] = (host_place(1), ours[1].address, 5201)
+        throughput = paired.throughput(options.traffic_seconds, paths)
         latency = {} if options.targets else rounds(
             options, systems, lambda client, server, _: tcp_latency_us(client, server, 1), "us")
     what, vxlan = "TCP throughput, one stream", "hand-built VXLAN"
     lines = paired.rows(what, throughput["shoal"], vxlan, throughput["vxlan"], 0.97)
+    lines += paired.rows(f"{what}, from a node with `network expose`", throughput["exposed"],
+                         "from a container", throughput["shoal"], 0.9)
     if before:
         lines += paired.rows(f"{what}, baseline", throughput["baseline"], vxlan,
                              throughput["vxlan"])

@@ -44,7 +44,7 @@ set(suites control_socket demotion dns_upstreams
     image_supply registries oci_runtime sites site_lines manager_addresses
     applications cluster_script port_forward read_only_socket schedules surroundings_search
     docker_agents maintenance node_removal partition gossip quickstart ledger one_writer second_project
-    guestbook leases other_nodes surroundings host_bridge releases update_command)
+    guestbook expose leases other_nodes surroundings host_bridge releases update_command)
 set(docker_suites archives builds cluster containers events habits http images networks runtime services shop socket streams tools versions)
 list(TRANSFORM docker_suites PREPEND docker_)
 list(APPEND suites ${docker_suites})

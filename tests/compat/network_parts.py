@@ -201,3 +201,25 @@ class UpdatedOverlay(ClearOverlay):
         self.shoal(self.manager, f"network update --label-add second=2 {self.NAME}")
         wait_for(lambda: self.lab.json(self.worker, "network", "inspect", self.NAME)[0]["Labels"],
                  {"first": "1", "second": "2"}, "the overlay takes another update")
+
+
+class ExposedNetwork(Part):
+    """The worker's own processes reach an overlay."""
+    SINCE = (0, 7, 0)
+    NAME = "exposed"
+
+    def create(self):
+        self.shoal(self.manager, "network create -d overlay --attachable --subnet 10.41.0.0/24 "
+                                 f"{self.NAME}")
+        self.shoal(self.worker, f"network expose --name compat-host {self.NAME}")
+
+    def queries(self):
+        return [f"{self.manager} network inspect {self.NAME}"]
+
+    def check_without_manager(self):
+        wait_until(lambda: "shoal_x" in self.lab.on(self.worker, "ip", "route", "show",
+                                                    "10.41.0.0/24").stdout, "the route is back")
+
+    def check_changes(self):
+        self.shoal(self.worker, f"network unexpose {self.NAME}")
+        self.shoal(self.manager, f"network rm {self.NAME}")

@@ -47,6 +47,15 @@ class Firewalld(MachineTest):
         self.addCleanup(self.shell, STOP_FIREWALLD)
         wait_until(lambda: self.shell("firewall-cmd --state"), "firewalld runs", COMMAND_SECONDS)
 
+    def test_an_exposed_network_needs_no_rule(self):
+        self.network("shop", "--ipv6")
+        db = Workload(self, "h2", "db").attach("shop")
+        db.serve("echo", 7)
+        self.lab.shoal("h2", "network", "expose", "shop")
+        self.addCleanup(self.lab.shoal, "h2", "network", "unexpose", "shop")
+        for address in (db.ip4(), f"[{db.ip6()}]"):
+            self.shell(f"socat -u /dev/null TCP:{address}:7,connect-timeout=20")
+
     def test_published_ports_follow_the_zone(self):
         self.expect(False, False)
         self.shell(re.search("`(.*?)`", remedy(self.lab, "h2", DROPS))[1])

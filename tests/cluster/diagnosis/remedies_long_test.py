@@ -33,6 +33,14 @@ class Firewalls(FirewallTest):
                     self.files / self._testMethodName / "etc/ufw/applications.d/shoal")
         self.shell("ufw allow 8080,8081/tcp; ufw --force enable")
 
+    def test_an_exposed_network_needs_no_rule_of_ufw(self):
+        self.enable_ufw()
+        self.lab.shoal("h1", "network", "expose", "shop")
+        self.addCleanup(self.lab.shoal, "h1", "network", "unexpose", "shop")
+        self.over.serve("echo", 7)
+        self.shell("echo hello | socat -t2 - UDP4:over.shop.shoal:7 | grep hello")
+        self.shell("socat -u /dev/null TCP4:over.shop.shoal:7,connect-timeout=5")
+
     def test_the_advice_for_ufw(self):
         self.enable_ufw()
         found = self.follow_advice("true", ["ip filter", "ip6 filter"])
