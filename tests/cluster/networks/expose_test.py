@@ -74,7 +74,8 @@ class ExposeTest(ContainerdTest):
         for host in ("h1", "h2"):
             if not self.lab.env(host).get("PID"):
                 self.lab("start", host)
-        wait_until(lambda: self.lab.json("h2", "status", "--json")["Session"]["Connected"],
+        wait_until(lambda: any(each["Connected"] for each in
+                               self.lab.json("h2", "status", "--json")["Managers"]),
                    "h2 has a session")
 
     def await_db(self):
