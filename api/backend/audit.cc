@@ -144,7 +144,12 @@ std::shared_ptr<rpc::Stream> audit_stream(std::shared_ptr<rpc::Stream> stream,
 
 void audit_refusal(const LocalPeer& peer, std::string_view call, std::string_view object,
                    const Error& error) {
-  AuditEntry{std::string(call), audit_word(object), describe_caller(peer)}.write(error);
+  audit_action(peer, call, audit_word(object), error);
+}
+
+void audit_action(const LocalPeer& peer, std::string_view action, const std::string& object,
+                  const Status& result) {
+  AuditEntry{std::string(action), object, describe_caller(peer)}.write(result);
 }
 
 }  // namespace shoal::api

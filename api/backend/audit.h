@@ -17,5 +17,8 @@ std::shared_ptr<rpc::Stream> audit_stream(std::shared_ptr<rpc::Stream> stream,
 // Records a request that a front door refused before it became a call.
 void audit_refusal(const LocalPeer& peer, std::string_view call, std::string_view object,
                    const Error& error);
+// Records an action that is no call. The words of `object` must come from audit_word().
+void audit_action(const LocalPeer& peer, std::string_view action, const std::string& object,
+                  const Status& result);
 
 }  // namespace shoal::api

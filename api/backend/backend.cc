@@ -17,7 +17,7 @@ namespace shoal::api {
 Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& runtime,
                  worker::ImageSupply& supply, NodeStreams& streams, const ExternalContext& external,
                  const AddDiagnostics& add_diagnostics)
-    : cluster_(cluster), gateways_(external.gateways), audit_names_(runtime, external) {
+    : cluster_(cluster), vpn_(*external.gateways), audit_names_(runtime, external) {
   add_lifecycle_routes(routes_, node, external);
   add_container_routes(routes_, runtime);
   add_container_set_routes(routes_, runtime);
@@ -49,6 +49,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
 }
 
 void Backend::stop_diagnostics() {
+  vpn_.stop();
   diagnoses_.stop();
   agents_.stop();
   exec_steps_.stop();

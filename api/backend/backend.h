@@ -14,6 +14,7 @@
 #include "api/backend/audit_names.h"
 #include "api/backend/blocking_routes.h"
 #include "api/backend/routes.h"
+#include "api/backend/vpn_server.h"
 #include "model/task_exec_limits.h"
 
 namespace shoal {
@@ -35,21 +36,22 @@ class Backend final : public rpc::Handler {
           worker::ImageSupply& supply, NodeStreams& streams, const ExternalContext& external,
           const AddDiagnostics& add_diagnostics);
 
-  // Ends the diagnostic calls, and refuses new ones. It blocks, so it must not run on the strand.
+  // Ends the diagnostic calls and the VPNs, and refuses new ones. It blocks, so it must not run on
+  // the strand.
   void stop_diagnostics();
 
   void handle(std::shared_ptr<rpc::Call> call) override;
   void open(std::shared_ptr<rpc::Stream> stream) override;
   void after(std::function<void()> work) override { cluster_.after(std::move(work)); }
 
-  const OverlayGateways& gateways() const { return *gateways_; }
+  VpnServer& vpn() { return vpn_; }
 
   // A front door stops reading an upload for kRestore beyond this size.
   static size_t max_restore_bytes();
 
  private:
   rpc::Handler& cluster_;
-  const OverlayGateways* const gateways_;
+  VpnServer vpn_;
   const AuditNames audit_names_;
   Routes routes_;
   BlockingRoutes agents_{routes_, *this};

@@ -4,6 +4,7 @@
 #include <grpcpp/server_builder.h>
 
 #include "base/codec/call_frame.h"
+#include "base/codec/vpn_messages.h"
 #include "base/rpc/listener.h"
 #include "base/rpc/peer_credentials.h"
 #include "base/rpc/plain_calls.h"
@@ -48,8 +49,12 @@ Result<std::unique_ptr<LocalServer>> LocalServer::open(const std::string& socket
   out->plain_ = std::make_unique<PlainCalls>(*out->server_, kMaxLocalMessageBytes);
   out->listener_->start(identifying_acceptor(*out->server_),
                         {.first_byte = static_cast<uint8_t>(CallFrameKind::kCall),
-                         .take = [plain = out->plain_.get()](UniqueFd connection) {
-                           plain->take(std::move(connection));
+                         .take = [plain = out->plain_.get()](
+                                     UniqueFd connection) { plain->take(std::move(connection)); }},
+                        {.first_byte = static_cast<uint8_t>(VpnFrame::kOpen),
+                         .take = [&backend](UniqueFd connection) {
+                           const LocalPeer peer = peer_of_socket(connection.get());
+                           backend.vpn().take(std::move(connection), peer);
                          }});
   return out;
 }
