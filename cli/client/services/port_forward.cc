@@ -20,6 +20,7 @@
 #include "base/types/format.h"
 #include "base/types/number.h"
 #include "base/types/strings.h"
+#include "cli/client/containers/node_answer.h"
 #include "cli/client/containers/other_nodes.h"
 #include "cli/client/services/exec_input.h"
 #include "cli/client/services/socket_owner.h"
