@@ -46,6 +46,7 @@ nav:
       - guides/networks.md
       - guides/routing-mesh.md
       - guides/dns.md
+      - guides/access.md
       - guides/policy.md
       - guides/sites.md
       - guides/local-networks.md
@@ -110,6 +111,7 @@ nav:
           - protocol/sessions.md
           - protocol/streams.md
           - protocol/tunnel.md
+          - protocol/vpn.md
       - Design decisions:
           - adr/index.md
           - adr/0001-one-vni-per-network.md
