@@ -42,7 +42,7 @@ set(suites control_socket demotion dns_upstreams
     volume_plugins file_updates task_access task_features log_drivers labels beside_swarm
     evictions withdrawals fixed_addresses ipv6_sysctl name_precedence policy_guide policy_pairs trial_restore
     image_supply registries oci_runtime sites site_lines manager_addresses
-    applications cluster_script port_forward read_only_socket schedules surroundings_search
+    vpn applications cluster_script port_forward read_only_socket schedules surroundings_search
     docker_agents maintenance node_removal partition gossip quickstart ledger one_writer second_project
     guestbook expose leases other_nodes surroundings host_bridge releases update_command)
 set(docker_suites archives builds cluster containers events habits http images networks runtime services shop socket streams tools versions)
@@ -56,7 +56,7 @@ set(suites_slow certificates chaos dead_node distance failover gossip_keys join_
     completion docker_habits docker_tools drivers external manifest_shapes migration_limits old_kernel
     own_settings parity plugin_protocol policy_churn rounds spellings trace leaderless_prune
     restored_cluster
-    bulk_data forwarded_session)
+    wireguard_gateway bulk_data forwarded_session)
 list(REMOVE_ITEM suites ${suites_slow})
 # These suites run alone, because they load the machine or say how soon something must have happened.
 set(suites_alone transfer failover scale rounds quickstart soak load source bulk_data)
