@@ -59,7 +59,7 @@ TEST(VpnStreamTest, TheClientTakesOnlyPacketsForItself) {
     ASSERT_TRUE(node.send_packet(packet));
   }
   ASSERT_TRUE(client.send_packet(for_the_lan));
-  for (int turn = 0; turn < 5; ++turn) {
+  for (int turn = 0; turn < 50; ++turn) {
     ASSERT_TRUE(node.stream.run(kVpnTestTurn).ok());
     ASSERT_TRUE(client.stream.run(kVpnTestTurn).ok());
   }
