@@ -76,6 +76,8 @@ struct AssignedTask {
   // The node must have these paths on a network file system. They travel as `hostname` does.
   std::vector<std::string> shared_paths{};
   bool of_job = false;
+  // Until the task runs: the containers whose writable layer it takes over, newest first.
+  std::vector<std::string> earlier_containers{};
 
   friend bool operator==(const AssignedTask&, const AssignedTask&) = default;
 };

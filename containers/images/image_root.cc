@@ -90,13 +90,18 @@ Result<UniqueFd> open_image_root(const std::vector<containerd::Mount>& rootfs,
   });
 }
 
-Status add_dockerenv(const std::vector<containerd::Mount>& rootfs) {
+Result<std::string> writable_layer_of(const std::vector<containerd::Mount>& rootfs) {
   if (rootfs.size() != 1) return internal_error("containerd returned no overlay for the container");
   // A container of an image without layers has a bind mount instead of an overlay.
   std::string upper = rootfs[0].source();
   for (const std::string& option : rootfs[0].options()) {
     if (option.starts_with("upperdir=")) upper = option.substr(option.find('=') + 1);
   }
+  return upper;
+}
+
+Status add_dockerenv(const std::vector<containerd::Mount>& rootfs) {
+  const std::string upper = SHOAL_TRY(writable_layer_of(rootfs));
   return write_file_atomic(upper + kDockerEnvFile, "", 0755, Outlives::kProcess);
 }
 

@@ -23,6 +23,9 @@ Result<UniqueFd> open_image_root(
 Result<std::string> read_in_image(const std::vector<containerd::Mount>& rootfs,
                                   const std::string& path);
 
+// Returns the directory that receives what the container writes.
+Result<std::string> writable_layer_of(const std::vector<containerd::Mount>& rootfs);
+
 // Programs test for this empty file to learn that they run in a container.
 inline constexpr char kDockerEnvFile[] = "/.dockerenv";
 // Creates that file in the writable layer of a container that is not mounted yet.

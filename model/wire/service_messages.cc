@@ -85,6 +85,7 @@ dispatch::AssignedTask to_wire(const AssignedTask& task) {
   out.set_keeps_volumes(task.keeps_volumes);
   out.mutable_slot_volumes()->insert(task.slot_volumes.begin(), task.slot_volumes.end());
   out.set_last_container(task.last_container);
+  for (const std::string& id : task.earlier_containers) out.add_earlier_containers(id);
   put_credentials(task.registry_credentials, out);
   return out;
 }
@@ -111,6 +112,9 @@ Result<AssignedTask> from_wire(const dispatch::AssignedTask& task) {
   out.keeps_volumes = task.keeps_volumes();
   out.slot_volumes = {task.slot_volumes().begin(), task.slot_volumes().end()};
   out.last_container = SHOAL_TRY(text(task.last_container(), "the last container", kMaxText));
+  for (const std::string& id : task.earlier_containers()) {
+    out.earlier_containers.push_back(SHOAL_TRY(text(id, "an earlier container", kMaxText)));
+  }
   out.registry_credentials = SHOAL_TRY(credentials_in(task));
   return out;
 }

@@ -327,6 +327,7 @@ void TaskRunner::start(const TaskStep& step) {
   };
   run_step(starts_, step,
            std::bind_front(&TaskRuntime::start, runtime_.get(), step.subject,
+                           assigned->second.earlier_containers,
                            copy_orders_of(assigned->second, place_), expand, may_run));
 }
 

@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "containers/engine/containers.h"
+#include "containers/engine/layer_handover.h"
 #include "containers/engine/leftovers.h"
 #include "containers/host/bind_source.h"
 #include "containers/spec/container_spec.h"
@@ -104,9 +105,9 @@ class ContainerTaskRuntime final : public TaskRuntime {
       return make_container(all, spec, orders);
     });
   }
-  void start(std::string id, manager::CopyOrders orders, ExpandFiles files, MayRun may_run,
-             Done done) override {
-    run(std::move(done), [id, orders, files, may_run](Containers& all) -> Result<std::string> {
+  void start(std::string id, std::vector<std::string> earlier, manager::CopyOrders orders,
+             ExpandFiles files, MayRun may_run, Done done) override {
+    run(std::move(done), [=](Containers& all) -> Result<std::string> {
       containers::StartRequest request;
       request.set_container(id);
       const std::vector<GivenFile> expanded = SHOAL_TRY(files());
@@ -117,8 +118,15 @@ class ContainerTaskRuntime final : public TaskRuntime {
       lock.unlock();
       SHOAL_TRY(all.volumes().copies().admit(spec, orders, CopyMarks::Phase::kStart));
       SHOAL_TRY(all.writers().admit(of));
+      Containerd& client = all.images().containerd();
+      const Result<std::string> source = take_layer(client, all.table(), of, earlier);
+      if (!source) {
+        all.writers().release(of);
+        return source.error();
+      }
       if (const auto started = all.start(request, expanded, may_run); !started) {
         all.writers().release(of);
+        return_layer(client, all.table(), of, *source);
         return started.error();
       }
       return std::string();

@@ -40,8 +40,9 @@ class TaskRuntime {
   virtual void find(TaskImage image, Done done) = 0;
   // Both calls fail unless judge_copy() accepts the container's storage; see CopyMarks::admit().
   virtual void create(containers::ContainerSpec spec, manager::CopyOrders orders, Done done) = 0;
-  virtual void start(std::string id, manager::CopyOrders orders, ExpandFiles files, MayRun may_run,
-                     Done done) = 0;
+  // The container first takes over the files of one of the `earlier` ones; see take_layer().
+  virtual void start(std::string id, std::vector<std::string> earlier, manager::CopyOrders orders,
+                     ExpandFiles files, MayRun may_run, Done done) = 0;
   virtual void stop(std::string id, Done done) = 0;
   // Removes the container together with its anonymous volumes.
   virtual void remove(std::string id, Done done) = 0;

@@ -64,8 +64,8 @@ class FakeRuntime final : public worker::TaskRuntime {
     containers_.create(id, std::move(spec), answering(std::move(done), id));
   }
 
-  void start(std::string id, manager::CopyOrders orders, ExpandFiles files, MayRun may_run,
-             Done done) override {
+  void start(std::string id, std::vector<std::string> /*earlier*/, manager::CopyOrders orders,
+             ExpandFiles files, MayRun may_run, Done done) override {
     if (const auto expanded = files(); !expanded) return done(expanded.error());
     if (const containers::Container* const record = containers_.find(id)) {
       const Status admitted = admit(record->spec(), orders, HostVolumes::Phase::kStart);
