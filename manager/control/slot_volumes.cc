@@ -5,6 +5,7 @@
 
 #include "base/types/format.h"
 #include "manager/control/copy_choice.h"
+#include "manager/orchestrator/kept_layers.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/orchestrator/slot_homes.h"
 #include "manager/store/cluster_version.h"
@@ -193,6 +194,7 @@ void add_slot_settings(const Store& store, const Service& service, AssignedTask&
     assigned.slot_volumes = recorded_anonymous_volumes(store, service, task.slot);
     assigned.last_container = last_container_here(store, task);
   }
+  assigned.earlier_containers = earlier_containers(store, service, task);
   assigned.hostname = labelled_hostname(service.spec, task.slot);
   const auto record = store.slot_records().find({service.spec.name, task.slot});
   if (record == store.slot_records().end()) return;

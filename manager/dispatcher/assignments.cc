@@ -40,7 +40,7 @@ size_t size_of(const ServiceView& view) {
 size_t size_of(const AssignedTask& task) {
   constexpr size_t kPort = 32;
   size_t size = task.spec.container.size() + size_of(task.service_labels);
-  size += task.host_ports.size() * kPort;
+  size += task.host_ports.size() * kPort + size_of(task.earlier_containers);
   if (const auto& login = task.registry_credentials) {
     size += login->username.size() + login->password.size() + login->identity_token.size();
   }

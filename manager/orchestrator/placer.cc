@@ -6,6 +6,7 @@
 #include <utility>
 
 #include "base/types/format.h"
+#include "manager/orchestrator/kept_layers.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/store/cluster_version.h"
 #include "model/copy_orders.h"
@@ -34,9 +35,11 @@ std::string reason_to_wait(const Task& pending) {
 }
 
 Placer::Placer(Context context) : context_(std::move(context)), service_(*context_.service) {
+  const bool keeps = keeps_layers(service_);
   for (const Task* task : context_.tasks) {
     if (is_pending(*task)) continue;
     Earlier& earlier = earlier_[key_of(service_, *task)];
+    if (keeps) earlier.tasks.push_back(task);
     if (!task->is_over()) earlier.alive.push_back(task->id);
     if (context_.loads.is_to_run(task->id)) earlier.old = task;
     if (!task->is_over() && task->desired == TaskState::kReady) earlier.has_ready = true;
@@ -198,7 +201,11 @@ void Placer::choose_own_node(const Earlier& earlier, PlacedTask& task) {
   const bool is_open = task.node.empty() && task.message.empty();
   if (!is_open) return;
   if (!context_.homes.of(task.slot).empty()) return choose_upgraded_node(earlier, task);
-  if (context_.finder.searches(service_.id)) choose_by_copies(earlier, task);
+  if (context_.finder.searches(service_.id)) return choose_by_copies(earlier, task);
+  const Task* const holder = layer_to_return_to(service_, earlier.tasks);
+  if (holder == nullptr || earlier.old != nullptr) return;
+  const Node* const node = context_.store.node(holder->node_id);
+  if (node != nullptr && !is_impaired(*node)) take(node->id, task);
 }
 
 NodeId Placer::absent_node(const Earlier& earlier) const {

@@ -1,8 +1,8 @@
 // Placer chooses the nodes for the new and the pending tasks of one service, and counts them there.
 // In order of precedence, a task goes to the node of its global slot, to the target of a move,
-// to a node that holds its slot's data, or to the scheduler's choice. That choice avoids the nodes
-// on which the slot's stored tasks have failed, so a new leader avoids them too. A ready task may
-// take the room of the tasks that it succeeds. An object serves one plan.
+// to a node that holds its slot's data or its container's files, or to the scheduler's choice. That
+// choice avoids the nodes on which the slot's stored tasks have failed, so a new leader avoids them
+// too. A ready task may take the room of the tasks that it succeeds. An object serves one plan.
 #pragma once
 
 #include <map>
@@ -56,6 +56,7 @@ class Placer {
     std::vector<const Task*> failed;
     const Task* old = nullptr;  // It is to run, also after this plan.
     bool has_ready = false;
+    std::vector<const Task*> tasks;  // only if the service keeps its layers (kept_layers.h)
 
     // The newest task may be the failed successor of one that still runs.
     const Task* previous() const { return old != nullptr ? old : newest; }

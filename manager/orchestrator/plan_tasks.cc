@@ -9,6 +9,7 @@
 #include "manager/orchestrator/evictions.h"
 #include "manager/orchestrator/extra_tasks.h"
 #include "manager/orchestrator/jobs.h"
+#include "manager/orchestrator/kept_layers.h"
 #include "manager/orchestrator/placer.h"
 #include "manager/orchestrator/plan_moves.h"
 #include "manager/orchestrator/plan_update.h"
@@ -182,17 +183,20 @@ void trim_history(const Service& service, const Surroundings& around, const Slot
   if (slot.over.empty()) return;
   const size_t live = slot.tasks.size() - slot.over.size() + (slot.ready != nullptr ? 1 : 0);
   size_t kept = around.task_history - std::min(live, around.task_history);
+  std::vector<const Task*> holders;
   if (slot.fresh == nullptr || !slot.runs()) {
+    holders = layer_holders(service, slot.tasks, service.revision);
     // The restart policy reads the last task, and the delay after rejections reads several.
     const bool rejected = slot.over.back()->status.state == TaskState::kRejected;
     kept = std::max(kept, rejected ? kTaskHistory : size_t{1});
   }
   for (size_t i = 0; i + kept < slot.over.size(); ++i) {
     const Task& task = *slot.over[i];
-    const bool counted =
-        (service.is_job() && task.status.state == TaskState::kComplete) ||
-        (rebalancing && !task.move_to.empty()) || is_in_restart_window(service, slot, task) ||
-        is_record_of_update(service, slot, task) || is_record_of_return(slot, task);
+    const bool counted = (service.is_job() && task.status.state == TaskState::kComplete) ||
+                         (rebalancing && !task.move_to.empty()) ||
+                         is_in_restart_window(service, slot, task) ||
+                         is_record_of_update(service, slot, task) ||
+                         is_record_of_return(slot, task) || must_keep_layer(holders, task);
     if (!counted && !around.retains(task)) plan.forget.push_back(task.id);
   }
 }
