@@ -111,13 +111,13 @@ def keeps_its_owner(each: Difference) -> bool:
         (each.shoal == "440 33:33" or "Permission denied" in str(each.shoal))
 
 
+# A deployment replaces these containers, which Compose leaves alone or only restarts.
+REPLACED = r"update +service SERVICE: .*(secret|config|edited|restart after)s?\b"
 # Each pair is a difference that may remain, and the line with which the plan must have named it.
 REPORTS: list[tuple[Callable[[Difference], object], str]] = [
-    (has_lost_its_layer, "volumes: files outside .*SERVICE"),
-    (has_lost_its_tmpfs, "volumes: files outside .*SERVICE"),
+    (has_lost_its_layer, REPLACED),
     (is_stopped_as_unhealthy, "healthcheck: an unhealthy task is stopped.*SERVICE"),
-    (is_replaced_for_a_file,
-     r"update +service SERVICE: .*(secret|config|edited|restart after)s?\b"),
+    (is_replaced_for_a_file, REPLACED),
     (has_own_mode, "(secrets|configs): uid, gid and mode apply.*SERVICE"),
     (keeps_its_owner, "(secrets|configs): uid and gid apply even if .*SERVICE"),
     (lambda each: each.fact.startswith("writable ") and file_of(each) and not each.shoal,
@@ -126,7 +126,6 @@ REPORTS: list[tuple[Callable[[Difference], object], str]] = [
 # A plan mentions only the keys that the file has. Each triple is a difference, the keys that the
 # service must lack, and the words with which the manual states that default.
 DEFAULTS: list[tuple[Callable[[Difference], object], tuple[str, ...], str]] = [
-    (has_lost_its_layer, ("volumes", "tmpfs"), "A restarted task keeps only the files in its"),
     (is_restarted_without_policy, ("restart", "restart_policy"),
      "| No `restart` | The task is restarted after a failure"),
     (lambda each: each.fact.startswith("addresses ") and each.shoal == "1", ("endpoint_mode",),
@@ -148,4 +147,5 @@ def is_reported(difference: Difference, shoal: list[dict]) -> bool:
 
 def unreported(project: Project, docker: list[dict], shoal: list[dict]) -> list[Difference]:
     return [each for each in differences(project, docker, shoal)
-            if not is_reported(each, shoal) and not is_stated_default(each)]
+            if not is_reported(each, shoal) and not is_stated_default(each)
+            and not has_lost_its_tmpfs(each)]

@@ -12,7 +12,7 @@ MODEL = {"services": {
     "db": {"environment": {}, "volumes": ["data:/data"]},
     "web": {"environment": {}, "volumes": ["/mnt"], "restart": "no",
             "depends_on": {"db": {"condition": "service_started"}}}}}
-LOST_FILES = "  volumes: files outside of volumes and binds are lost at each restart (db)\n"
+LOST_FILES = "  update   service db: secrets\n"
 
 
 def step(action, target="", detail=""):

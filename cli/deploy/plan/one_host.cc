@@ -23,9 +23,6 @@ std::vector<std::string> uses_of_host(const Draft& draft) {
 // A plan mentions only the settings that the file has. The manual lists the other differences.
 void note_restarts(Draft& draft) {
   std::set<std::string>& caveats = draft.service.caveats;
-  if (!items_at(draft.source, "volumes").empty() || !texts_at(draft.source, "tmpfs").empty()) {
-    caveats.insert("volumes: files outside of volumes and binds are lost at each restart");
-  }
   if (draft.has_health_check() && !at(draft.source, "healthcheck").is_null()) {
     caveats.insert("healthcheck: an unhealthy task is stopped, so a slow start needs start_period");
   }

@@ -48,7 +48,6 @@ TEST_F(DeployPlan, TheFirstPlanShowsEachDecision) {
 These settings work differently on a cluster:
   healthcheck: an unhealthy task is stopped, so a slow start needs start_period (db, web)
   secrets: they are read-only (web)
-  volumes: files outside of volumes and binds are lost at each restart (db, web)
 These keys have no meaning on a cluster: expose
 )");
 }

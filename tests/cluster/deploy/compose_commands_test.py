@@ -29,6 +29,8 @@ services:
     environment: {PRICE: $$5, RELEASE: one}
     volumes: ['./files:/files']
     secrets: [token]
+    tmpfs: [/scratch]
+    restart: always
     depends_on:
       db: {condition: service_healthy, restart: true}
       migrate: {condition: service_completed_successfully}
@@ -114,6 +116,23 @@ class DeployedProject(ContainerdTest):
             self.type(f"shoal {again}")
             self.assertEqual((self.running(), self.rows()), (RUNNING, rows + 1))
             self.assertIn("next run", self.type("shoal service ls"))
+
+    def test_a_task_keeps_its_files_until_it_is_replaced(self):
+        def inside(script):
+            return self.type(f"shoal compose exec -T app sh -c '{script}'")
+
+        inside("echo text >/page; rm /bin/wget")
+        for line in ("compose restart app", "compose stop app && shoal compose start app",
+                     "kill $(shoal compose ps -q app)"):
+            before = self.type("shoal compose ps -q app")
+            self.type(f"shoal {line}")
+            wait_until(lambda old=before: "app" in self.running() and
+                       self.type("shoal compose ps -q app") != old, "a new task runs")
+            self.assertEqual(inside("cat /page /run/secrets/token; ls /bin | grep -x wget; :"),
+                             "text\nt0k3n", line)
+        self.assertEqual(inside("stat -c %a /scratch"), "1777\n")
+        self.type("shoal service update -q --force shop_app")
+        self.assertEqual(inside("test -e /page || echo new"), "new\n")
 
     def test_run_uses_the_deployed_database_and_no_empty_volume(self):
         rows = self.rows() + 1
