@@ -156,3 +156,4 @@ nav:
           - adr/0040-clients-enter-through-a-gateway.md
           - adr/0041-the-operators-nat-rules-come-first.md
           - adr/0042-a-live-cluster-outranks-a-restore.md
+          - adr/0043-a-projects-task-inherits-the-writable-layer.md
