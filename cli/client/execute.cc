@@ -468,6 +468,7 @@ class Executor {
     return ok_status();
   }
 
+  const Invocation& invocation_;
   const Output& output_;
   Client& client_;
   std::string& out_;
