@@ -85,7 +85,7 @@ control::StorageReport read_storage_report(const agent::StorageReport& report) {
                              .problem = report.problem(),
                              .is_mount_point = report.is_mount_point(),
                              .outdated = report.outdated(),
-                             .diverged = report.identity().starts_with(control::kLeftMarkPrefix)};
+                             .diverged = report.diverged()};
   for (const agent::StorageReport::Writer& writer : report.writers()) {
     out.writers.push_back({writer.container(), writer.service()});
   }

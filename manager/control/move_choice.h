@@ -30,7 +30,7 @@ struct StorageReport {
   std::string problem{};
   bool is_mount_point = false;
   bool outdated = false;
-  bool diverged = false;  // No move has made it outdated, so no other copy has its data.
+  bool diverged = false;
 };
 
 struct MoveSide {

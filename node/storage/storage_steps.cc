@@ -108,10 +108,7 @@ Result<agent::StorageReport> StorageSteps::examine(const std::string& name,
   report.MergeFrom(SHOAL_TRY(place.describe(stop)));
   const auto found = SHOAL_TRY(volumes_.copies().mark_of(name));
   report.set_outdated(found.has_value());
-  // The prefix tells the leader that no other copy has the data of this one.
-  if (found && found->move.starts_with(manager::control::kLeftMarkPrefix)) {
-    report.mutable_identity()->insert(0, manager::control::kLeftMarkPrefix);
-  }
+  report.set_diverged(found && found->move.starts_with(manager::control::kLeftMarkPrefix));
   return report;
 }
 

@@ -229,7 +229,7 @@ TEST_F(StorageStepsTest, ALeftCopyGetsTheLeadersTimeUnlessItIsEmpty) {
     ASSERT_TRUE(node->run(&StorageSteps::mark).ok());
   }
   EXPECT_EQ(from_.mark().at, WallTime{7});
-  EXPECT_TRUE(from_.report().identity().starts_with(manager::control::kLeftMarkPrefix));
+  EXPECT_TRUE(from_.report().diverged());
   EXPECT_EQ(to_.mark().move, "");
 }
 

@@ -146,9 +146,7 @@ void FakeMoveService::describe(const std::string& name, agent::StorageReport& re
   report.set_identity(process_.name() + name);
   report.set_fingerprint(std::to_string(copy.files->written.value_or(Instant()).nanoseconds));
   report.set_outdated(copy.mark.has_value());
-  if (copy.mark && copy.mark->move.starts_with(manager::control::kLeftMarkPrefix)) {
-    report.mutable_identity()->insert(0, manager::control::kLeftMarkPrefix);
-  }
+  report.set_diverged(copy.mark && copy.mark->move.starts_with(manager::control::kLeftMarkPrefix));
 }
 
 Status FakeMoveService::check_unused(const std::string& name) const {
