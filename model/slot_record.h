@@ -61,6 +61,9 @@ struct SlotRecord {
   // The slot has left these copies at the time `since`, by a release or for a chosen copy. Each
   // stays here until its node has marked it as outdated (manager/control/left_copies.h).
   std::vector<RecordedHome> left{};
+  // This slot was the last to be its service's sole replica, so it has the data that the service
+  // needs with one replica. At most one record of a service says so.
+  bool sole = false;
 
   // The store erases an empty record.
   bool empty() const { return homes.empty() && counted.empty(); }

@@ -131,6 +131,7 @@ void add_project_homes(const Store& store, const std::string& project,
       out.set_task_hostname(record->task_hostname);
       out.set_image(record->image);
       out.set_image_name(record->image_name);
+      out.set_sole(record->sole);
     }
   }
 }

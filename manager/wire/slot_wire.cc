@@ -51,6 +51,7 @@ store::SlotRecord to_wire(const SlotRecord& record) {
   out.set_task_hostname(record.task_hostname);
   out.set_image(record.image);
   out.set_image_name(record.image_name);
+  out.set_sole(record.sole);
   put_unknown(record.unknown, out);
   return out;
 }
@@ -68,6 +69,7 @@ Result<SlotRecord> from_wire(const store::SlotRecord& record) {
   out.task_hostname = record.task_hostname();
   out.image = record.image();
   out.image_name = record.image_name();
+  out.sole = record.sole();
   out.unknown = SHOAL_TRY(unknown_of(record));
   return out;
 }
