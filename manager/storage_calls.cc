@@ -5,7 +5,6 @@
 #include <utility>
 
 #include "base/types/format.h"
-#include "manager/control/left_copies.h"
 #include "model/registry.h"
 #include "model/settings/service_labels.h"
 #include "model/wire/registry_wire.h"
