@@ -201,7 +201,7 @@ struct ReadLogs {
     std::string container;
     std::optional<LogPosition> read;  // none: nothing is yet
   };
-  uint64_t errand = 0;
+  uint64_t subscription = 0;
   std::vector<Task> tasks;
   bool follow = false;
   std::optional<uint64_t> tail;  // lines from the end, of each that is not read yet

@@ -91,18 +91,18 @@ void LogBook::look(ReaderId id, Instant now) {
   end_if_done(id);
 }
 
-void LogBook::send(ReaderId id, Errand errand, Instant give_up, Instant now) {
+void LogBook::send(ReaderId id, Subscription subscription, Instant give_up, Instant now) {
   const Reader& reader = readers_.at(id);
-  for (ReadLogs::Task& task : errand.read.tasks) {
+  for (ReadLogs::Task& task : subscription.read.tasks) {
     const auto read = reader.read.find(task.id);
     if (read != reader.read.end()) task.read = read->second;
   }
   do {
-    errand.read.errand = rng_.next();
-  } while (errand.read.errand == 0 || sent_.contains(errand.read.errand));
-  effects_.errands.push_back(errand);
-  const uint64_t number = errand.read.errand;
-  sent_[number] = {id, std::move(errand), give_up, now + kLogPatience, false, false, false};
+    subscription.read.subscription = rng_.next();
+  } while (subscription.read.subscription == 0 || sent_.contains(subscription.read.subscription));
+  effects_.subscriptions.push_back(subscription);
+  const uint64_t number = subscription.read.subscription;
+  sent_[number] = {id, std::move(subscription), give_up, now + kLogPatience, false, false, false};
 }
 
 void LogBook::end_if_done(ReaderId id) {
@@ -122,15 +122,15 @@ void LogBook::end_if_done(ReaderId id) {
   readers_.erase(found);
 }
 
-Result<LogBook::ReaderId> LogBook::take(uint64_t errand, const NodeId& node,
+Result<LogBook::ReaderId> LogBook::take(uint64_t subscription, const NodeId& node,
                                         const std::vector<LogPosition>& read, bool last) {
-  const auto found = sent_.find(errand);
-  if (found == sent_.end() || found->second.waits || found->second.errand.node != node) {
+  const auto found = sent_.find(subscription);
+  if (found == sent_.end() || found->second.waits || found->second.subscription.node != node) {
     return not_found("the log subscription has ended");
   }
   Sent& sent = found->second;
   if (sent.held) return invalid_argument("the previous log chunk has not been consumed yet");
-  const auto& tasks = sent.errand.read.tasks;
+  const auto& tasks = sent.subscription.read.tasks;
   for (const LogPosition& position : read) {
     const bool asked = std::any_of(tasks.begin(), tasks.end(), [&](const ReadLogs::Task& task) {
       return task.id == position.task;
@@ -147,44 +147,44 @@ Result<LogBook::ReaderId> LogBook::take(uint64_t errand, const NodeId& node,
   return sent.reader;
 }
 
-void LogBook::taken(uint64_t errand, Instant now) {
-  const auto found = sent_.find(errand);
+void LogBook::taken(uint64_t subscription, Instant now) {
+  const auto found = sent_.find(subscription);
   if (found == sent_.end()) return;
   Sent& sent = found->second;
   sent.held = false;
   sent.deadline = now + kLogPatience;
-  readers_.at(sent.reader).missing.erase(sent.errand.node);
+  readers_.at(sent.reader).missing.erase(sent.subscription.node);
   if (!sent.last) return;
   const ReaderId reader = sent.reader;
   sent_.erase(found);
   end_if_done(reader);
 }
 
-void LogBook::failed(uint64_t errand, const std::string& why, Instant now) {
-  miss(errand, why, now);
+void LogBook::failed(uint64_t subscription, const std::string& why, Instant now) {
+  miss(subscription, why, now);
 }
 
-void LogBook::unsent(uint64_t errand, Instant now) {
-  const auto found = sent_.find(errand);
+void LogBook::unsent(uint64_t subscription, Instant now) {
+  const auto found = sent_.find(subscription);
   if (found == sent_.end()) return;
   Sent& sent = found->second;
-  const Node* node = store_.node(sent.errand.node);
+  const Node* node = store_.node(sent.subscription.node);
   const bool is_down = node == nullptr || node->status.state == NodeState::kDown;
-  if (is_down || now >= sent.give_up) return miss(errand, "", now);
+  if (is_down || now >= sent.give_up) return miss(subscription, "", now);
   sent.waits = true;
   sent.deadline = now + kSessionAgain;
 }
 
-void LogBook::miss(uint64_t errand, const std::string& why, Instant now) {
-  const auto found = sent_.find(errand);
+void LogBook::miss(uint64_t subscription, const std::string& why, Instant now) {
+  const auto found = sent_.find(subscription);
   if (found == sent_.end()) return;
   Sent& sent = found->second;
   const ReaderId id = sent.reader;
   Reader& reader = readers_.at(id);
-  const NodeId& node = sent.errand.node;
+  const NodeId& node = sent.subscription.node;
   const bool removed = store_.node(node) == nullptr;
   if (reader.missing.insert(node).second) {
-    const size_t tasks = sent.errand.read.tasks.size();
+    const size_t tasks = sent.subscription.read.tasks.size();
     std::string notice = "node " + store_.node_name(node) + " ";
     notice += removed       ? "was removed from the cluster"
               : why.empty() ? "is not responding"
@@ -206,10 +206,10 @@ void LogBook::miss(uint64_t errand, const std::string& why, Instant now) {
 
 // What is left of it: tasks whose node is gone go, too.
 void LogBook::send_again(Sent sent, Instant now) {
-  std::erase_if(sent.errand.read.tasks,
+  std::erase_if(sent.subscription.read.tasks,
                 [&](const ReadLogs::Task& task) { return store_.task(task.id) == nullptr; });
-  if (sent.errand.read.tasks.empty()) return end_if_done(sent.reader);
-  send(sent.reader, std::move(sent.errand), sent.give_up, now);
+  if (sent.subscription.read.tasks.empty()) return end_if_done(sent.reader);
+  send(sent.reader, std::move(sent.subscription), sent.give_up, now);
 }
 
 void LogBook::tick(Instant now) {

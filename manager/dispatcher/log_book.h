@@ -1,15 +1,15 @@
 // LogBook: who reads what which tasks wrote, and the nodes that are sent for it. The leader's, as a
 // function of (store, input, now).
 //
-// A reader names a service or a task. A node that has such tasks is sent on one errand for all of
+// A reader names a service or a task. A node that has such tasks gets one subscription for all of
 // them, and answers piece by piece: the next one when the reader has taken the last. So a reader
 // who does not read costs one piece for each node. Who follows is told of tasks that start later,
 // too. A node that says nothing for kLogPatience is named as missing; for who follows it is sent
 // again until it answers, from where its logs were read to.
 //
-// Contract with the shell: after each input carry out take_effects(): send the errands, saying
-// unsent() of those whose node has no session, and tell the readers; tick() at next_deadline().
-// Pure; one owner.
+// Contract with the shell: after each input carry out take_effects(): send the subscriptions,
+// saying unsent() of those whose node has no session, and tell the readers; tick() at
+// next_deadline(). Pure; one owner.
 #pragma once
 
 #include <map>
@@ -43,7 +43,7 @@ class LogBook {
     WallTime since;
     std::vector<LogPosition> read;  // what was told before
   };
-  struct Errand {
+  struct Subscription {
     NodeId node;
     ReadLogs read;
   };
@@ -58,13 +58,13 @@ class LogBook {
     Status status;
   };
   struct Effects {
-    std::vector<Errand> errands;
+    std::vector<Subscription> subscriptions;
     std::vector<News> news;
     std::vector<End> ended;
-    bool empty() const { return errands.empty() && news.empty() && ended.empty(); }
+    bool empty() const { return subscriptions.empty() && news.empty() && ended.empty(); }
   };
 
-  // `rng` draws the numbers of errands: those of a former leader are not taken for its own.
+  // `rng` draws the numbers of subscriptions: those of a former leader are not taken for its own.
   LogBook(const Store& store, Rng& rng) : store_(store), rng_(rng) {}
 
   // kNotFound, kConflict (ambiguous), kResourceExhausted.
@@ -74,14 +74,14 @@ class LogBook {
 
   // A node sends a piece, which reads its tasks up to there; answers for whom it is. kNotFound:
   // nobody reads it any more. kPermissionDenied: it was not asked for.
-  Result<ReaderId> take(uint64_t errand, const NodeId& node, const std::vector<LogPosition>& read,
-                        bool last);
+  Result<ReaderId> take(uint64_t subscription, const NodeId& node,
+                        const std::vector<LogPosition>& read, bool last);
   // The reader has it: the node may send the next.
-  void taken(uint64_t errand, Instant now);
+  void taken(uint64_t subscription, Instant now);
   // The node cannot read what it was sent for, and says why.
-  void failed(uint64_t errand, const std::string& why, Instant now);
+  void failed(uint64_t subscription, const std::string& why, Instant now);
   // The node has no session.
-  void unsent(uint64_t errand, Instant now);
+  void unsent(uint64_t subscription, Instant now);
 
   // After the store applied them.
   void applied(const std::vector<Change>& changes, Instant now);
@@ -105,7 +105,7 @@ class LogBook {
   };
   struct Sent {
     ReaderId reader = 0;
-    Errand errand;
+    Subscription subscription;
     Instant give_up;    // without a session
     Instant deadline;   // for the node's next word, or when it is sent again
     bool held = false;  // the reader has not taken its last piece
@@ -114,9 +114,9 @@ class LogBook {
   };
 
   void look(ReaderId id, Instant now);
-  void send(ReaderId id, Errand errand, Instant give_up, Instant now);
+  void send(ReaderId id, Subscription subscription, Instant give_up, Instant now);
   void send_again(Sent sent, Instant now);
-  void miss(uint64_t errand, const std::string& why, Instant now);
+  void miss(uint64_t subscription, const std::string& why, Instant now);
   void end_if_done(ReaderId id);
   std::vector<const Task*> tasks_of(const Reader& reader) const;
 
@@ -124,7 +124,7 @@ class LogBook {
   Rng& rng_;
   std::map<ReaderId, Reader> readers_;
   ReaderId next_reader_ = 1;
-  std::map<uint64_t, Sent> sent_;  // by the errand's number
+  std::map<uint64_t, Sent> sent_;  // by the subscription's number
   Effects effects_;
 };
 

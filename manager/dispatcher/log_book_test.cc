@@ -49,15 +49,15 @@ class LogBookTest : public StoreTest {
   std::map<std::string, ReadLogs> sent() {
     effects_ = book_.take_effects();
     std::map<std::string, ReadLogs> out;
-    for (const LogBook::Errand& errand : effects_.errands) {
-      out[store_.node_name(errand.node)] = errand.read;
+    for (const LogBook::Subscription& subscription : effects_.subscriptions) {
+      out[store_.node_name(subscription.node)] = subscription.read;
     }
     return out;
   }
   Status say(const ReadLogs& read, const std::string& node, const std::string& task, bool last) {
     std::vector<LogPosition> position;
     if (!task.empty()) position.push_back({id_of<TaskId>(task), {7}, 2});
-    const auto reader = book_.take(read.errand, id_of<NodeId>(node), position, last);
+    const auto reader = book_.take(read.subscription, id_of<NodeId>(node), position, last);
     return reader ? ok_status() : Status(reader.error());
   }
   void pass(Duration time) {
@@ -73,10 +73,10 @@ class LogBookTest : public StoreTest {
 
 TEST_F(LogBookTest, EachNodeIsSentForItsOwnTasksAndThenItEnds) {
   const auto reader = read(false);
-  const auto errands = sent();
-  ASSERT_THAT(errands, SizeIs(2));
-  const ReadLogs& one = errands.at("h1");
-  const ReadLogs& two = errands.at("h2");
+  const auto subscriptions = sent();
+  ASSERT_THAT(subscriptions, SizeIs(2));
+  const ReadLogs& one = subscriptions.at("h1");
+  const ReadLogs& two = subscriptions.at("h2");
   ASSERT_THAT(two.tasks, SizeIs(2));
   EXPECT_EQ(two.tasks[0].container, "t2-container");
   EXPECT_EQ(two.tail, 5U);
@@ -86,13 +86,14 @@ TEST_F(LogBookTest, EachNodeIsSentForItsOwnTasksAndThenItEnds) {
   EXPECT_TRUE(say(one, "h1", "t1", true).ok());
   EXPECT_EQ(say(two, "h2", "t1", false).error().code, ErrorClass::kPermissionDenied)
       << "what it was not sent for";
-  EXPECT_EQ(say(two, "h3", "t2", false).error().code, ErrorClass::kNotFound) << "another's errand";
+  EXPECT_EQ(say(two, "h3", "t2", false).error().code, ErrorClass::kNotFound)
+      << "another's subscription";
   EXPECT_TRUE(say(two, "h2", "t2", true).ok());
   EXPECT_EQ(say(two, "h2", "t2", true).error().code, ErrorClass::kInvalidArgument)
       << "one at a time";
-  book_.taken(one.errand, at_);
+  book_.taken(one.subscription, at_);
   EXPECT_THAT(book_.take_effects().ended, IsEmpty());
-  book_.taken(two.errand, at_);
+  book_.taken(two.subscription, at_);
   const auto effects = book_.take_effects();
   ASSERT_THAT(effects.ended, SizeIs(1));
   EXPECT_EQ(effects.ended[0].reader, reader);
@@ -101,9 +102,9 @@ TEST_F(LogBookTest, EachNodeIsSentForItsOwnTasksAndThenItEnds) {
 
 TEST_F(LogBookTest, ANodeThatSaysNothingIsNamedAndTheRestIsRead) {
   read(false);
-  const auto errands = sent();
-  EXPECT_TRUE(say(errands.at("h1"), "h1", "t1", true).ok());
-  book_.taken(errands.at("h1").errand, at_);
+  const auto subscriptions = sent();
+  EXPECT_TRUE(say(subscriptions.at("h1"), "h1", "t1", true).ok());
+  book_.taken(subscriptions.at("h1").subscription, at_);
   pass(kLogPatience);
   const auto effects = book_.take_effects();
   ASSERT_THAT(effects.news, SizeIs(1));
@@ -113,9 +114,9 @@ TEST_F(LogBookTest, ANodeThatSaysNothingIsNamedAndTheRestIsRead) {
 
 TEST_F(LogBookTest, ARemovedNodeIsNamedAsSuchAndNotAskedAgain) {
   read(true, "t2");
-  const auto errands = sent();
+  const auto subscriptions = sent();
   apply(RemoveNode{id_of<NodeId>("h2"), true});
-  book_.unsent(errands.at("h2").errand, at_);
+  book_.unsent(subscriptions.at("h2").subscription, at_);
   const auto effects = book_.take_effects();
   ASSERT_THAT(effects.news, SizeIs(1));
   EXPECT_THAT(effects.news[0].notice, HasSubstr("was removed from the cluster"));
@@ -124,9 +125,9 @@ TEST_F(LogBookTest, ARemovedNodeIsNamedAsSuchAndNotAskedAgain) {
 
 TEST_F(LogBookTest, AReaderWhoDoesNotReadCostsNobodyHisPlace) {
   read(false, "t1");
-  const auto errands = sent();
-  ASSERT_THAT(errands, SizeIs(1));
-  EXPECT_TRUE(say(errands.at("h1"), "h1", "t1", false).ok());
+  const auto subscriptions = sent();
+  ASSERT_THAT(subscriptions, SizeIs(1));
+  EXPECT_TRUE(say(subscriptions.at("h1"), "h1", "t1", false).ok());
   pass(seconds(3600));
   EXPECT_TRUE(book_.take_effects().empty());
   EXPECT_EQ(book_.next_deadline(), Instant::max());
@@ -136,12 +137,12 @@ TEST_F(LogBookTest, WhoFollowsIsToldOfLaterTasksFromTheirFirstLine) {
   const auto reader = read(true);
   sent();
   start("t4", "h3");
-  const auto errands = sent();
-  ASSERT_THAT(errands, SizeIs(1));
-  EXPECT_EQ(errands.at("h3").tail, std::nullopt);
-  EXPECT_TRUE(errands.at("h3").follow);
+  const auto subscriptions = sent();
+  ASSERT_THAT(subscriptions, SizeIs(1));
+  EXPECT_EQ(subscriptions.at("h3").tail, std::nullopt);
+  EXPECT_TRUE(subscriptions.at("h3").follow);
   book_.close(reader);
-  EXPECT_EQ(say(errands.at("h3"), "h3", "t4", false).error().code, ErrorClass::kNotFound);
+  EXPECT_EQ(say(subscriptions.at("h3"), "h3", "t4", false).error().code, ErrorClass::kNotFound);
   start("t5", "h3");
   EXPECT_TRUE(book_.take_effects().empty());
 }
@@ -150,13 +151,13 @@ TEST_F(LogBookTest, ForWhoFollowsANodeIsSentAgainFromWhereItWasReadTo) {
   read(true, "t1");
   const ReadLogs first = sent().at("h1");
   EXPECT_TRUE(say(first, "h1", "t1", false).ok());
-  book_.taken(first.errand, at_);
+  book_.taken(first.subscription, at_);
   pass(kLogPatience);
   EXPECT_THAT(sent(), IsEmpty());
   EXPECT_THAT(effects_.news, SizeIs(1));
   pass(kLogAgain);
   const ReadLogs again = sent().at("h1");
-  EXPECT_NE(again.errand, first.errand);
+  EXPECT_NE(again.subscription, first.subscription);
   EXPECT_EQ(again.tasks[0].read, (LogPosition{id_of<TaskId>("t1"), {7}, 2}));
   pass(kLogPatience + kLogAgain);
   EXPECT_THAT(book_.take_effects().news, IsEmpty()) << "that it is missing is said once";
@@ -164,11 +165,11 @@ TEST_F(LogBookTest, ForWhoFollowsANodeIsSentAgainFromWhereItWasReadTo) {
 
 TEST_F(LogBookTest, AfterAChangeOfLeaderNodesHaveTimeToComeBack) {
   read(false, "t1");
-  const uint64_t errand = sent().at("h1").errand;
-  book_.unsent(errand, at_);
+  const uint64_t subscription = sent().at("h1").subscription;
+  book_.unsent(subscription, at_);
   EXPECT_TRUE(book_.take_effects().empty());
   pass(kSessionAgain);
-  const uint64_t again = sent().at("h1").errand;
+  const uint64_t again = sent().at("h1").subscription;
   UpdateNode down{.id = id_of<NodeId>("h1")};
   down.status = NodeStatus{NodeState::kDown, "", {}};
   apply(down);
@@ -182,13 +183,13 @@ TEST_F(LogBookTest, WhoFollowsIsDoneWithTheServiceOrTheTask) {
   read(true, "t1");
   const ReadLogs one = sent().at("h1");
   EXPECT_TRUE(say(one, "h1", "", true).ok());
-  book_.taken(one.errand, at_);
+  book_.taken(one.subscription, at_);
   EXPECT_THAT(book_.take_effects().ended, SizeIs(1));
 
   read(true);
-  for (const auto& [node, errand] : sent()) {
-    EXPECT_TRUE(say(errand, node, "", true).ok());
-    book_.taken(errand.errand, at_);
+  for (const auto& [node, subscription] : sent()) {
+    EXPECT_TRUE(say(subscription, node, "", true).ok());
+    book_.taken(subscription.subscription, at_);
   }
   EXPECT_THAT(book_.take_effects().ended, IsEmpty()) << "others may start";
   apply(RemoveService{id_of<ServiceId>("web")});

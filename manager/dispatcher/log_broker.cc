@@ -50,20 +50,20 @@ void LogBroker::stop_reading(ReaderId reader) {
 
 void LogBroker::receive(const NodeId& node, const dispatch::SendLogsRequest& request,
                         std::function<void(const Status&)> done) {
-  const uint64_t errand = request.errand();
+  const uint64_t subscription = request.errand();
   const auto read = positions_of(request.piece().tasks());
   if (!read) return done(read.error());
   if (const Status good = check(request.piece()); !good) return done(good);
-  const auto reader = book_.take(errand, node, *read, request.last());
+  const auto reader = book_.take(subscription, node, *read, request.last());
   if (!reader) return done(reader.error());
   if (!request.error().empty()) {
-    book_.failed(errand, request.error(), clock_.now());
+    book_.failed(subscription, request.error(), clock_.now());
     turn_soon();
     return done(ok_status());
   }
-  auto taken = [this, owner = lifetime_.watch(), errand, done = std::move(done)] {
+  auto taken = [this, owner = lifetime_.watch(), subscription, done = std::move(done)] {
     if (!owner.ended()) {
-      book_.taken(errand, clock_.now());
+      book_.taken(subscription, clock_.now());
       turn_soon();
     }
     done(ok_status());
@@ -103,9 +103,10 @@ void LogBroker::turn() {
   book_.tick(clock_.now());
   for (auto effects = book_.take_effects(); !effects.empty(); effects = book_.take_effects()) {
     for (const LogBook::News& news : effects.news) tell(news);
-    for (LogBook::Errand& errand : effects.errands) {
-      const uint64_t number = errand.read.errand;
-      if (!send_(errand.node, std::move(errand.read))) book_.unsent(number, clock_.now());
+    for (LogBook::Subscription& subscription : effects.subscriptions) {
+      const uint64_t number = subscription.read.subscription;
+      if (!send_(subscription.node, std::move(subscription.read)))
+        book_.unsent(number, clock_.now());
     }
     for (const LogBook::End& end : effects.ended) {
       const auto reader = readers_.extract(end.reader);

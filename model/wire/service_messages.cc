@@ -266,7 +266,7 @@ Result<LogPosition> from_wire(const services::LogPosition& position) {
 
 dispatch::ReadLogs to_wire(const ReadLogs& read) {
   dispatch::ReadLogs out;
-  out.set_errand(read.errand);
+  out.set_errand(read.subscription);
   for (const ReadLogs::Task& task : read.tasks) {
     auto& one = *out.add_tasks();
     one.set_id(task.id.str());
@@ -281,7 +281,7 @@ dispatch::ReadLogs to_wire(const ReadLogs& read) {
 
 Result<ReadLogs> from_wire(const dispatch::ReadLogs& read) {
   ReadLogs out;
-  out.errand = read.errand();
+  out.subscription = read.errand();
   out.tasks = SHOAL_TRY(
       list<ReadLogs::Task>(read.tasks(), "tasks", kMaxBackends,
                            [](const dispatch::ReadLogs::Task& task) -> Result<ReadLogs::Task> {

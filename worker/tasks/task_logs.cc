@@ -11,9 +11,9 @@
 namespace shoal::worker {
 
 // Used by one thread at a time.
-class TaskLogs::Errand {
+class TaskLogs::Subscription {
  public:
-  Errand(Containers& containers, ReadLogs asked, Send sender)
+  Subscription(Containers& containers, ReadLogs asked, Send sender)
       : send(std::move(sender)), containers_(containers), asked_(std::move(asked)) {}
 
   const Send send;
@@ -24,7 +24,7 @@ class TaskLogs::Errand {
  private:
   struct Source {
     manager::LogPosition read;
-    manager::LogPosition before;  // up to here it was told by an earlier errand
+    manager::LogPosition before;  // up to here it was told by an earlier subscription
     uint32_t passed = 0;          // lines of before.time
     std::unique_ptr<LogView> view;
     std::deque<LogReader::Line> lines;
@@ -47,7 +47,7 @@ class TaskLogs::Errand {
   std::chrono::steady_clock::time_point said_ = std::chrono::steady_clock::now();
 };
 
-Status TaskLogs::Errand::open() {
+Status TaskLogs::Subscription::open() {
   for (const ReadLogs::Task& task : asked_.tasks) {
     const Status opened = open(task);
     // Its container went, and its log with it.
@@ -56,7 +56,7 @@ Status TaskLogs::Errand::open() {
   return ok_status();
 }
 
-Status TaskLogs::Errand::open(const ReadLogs::Task& task) {
+Status TaskLogs::Subscription::open(const ReadLogs::Task& task) {
   containers::InspectRequest inspect;
   inspect.set_container(task.container);
   const auto found = SHOAL_TRY(containers_.reports().inspect(inspect));
@@ -75,12 +75,12 @@ Status TaskLogs::Errand::open(const ReadLogs::Task& task) {
   return ok_status();
 }
 
-bool TaskLogs::Errand::is_new(Source& source, const LogReader::Line& line) const {
+bool TaskLogs::Subscription::is_new(Source& source, const LogReader::Line& line) const {
   if (line.time < asked_.since || line.time < source.before.time) return false;
   return line.time != source.before.time || source.passed++ >= source.before.lines;
 }
 
-void TaskLogs::Errand::fill(Source& source) {
+void TaskLogs::Subscription::fill(Source& source) {
   while (source.lines.empty() && !source.ended && !source.is_dry) {
     // What it says last is there before it is known to have ended.
     const bool runs = asked_.follow && source.view->may_run();
@@ -95,7 +95,7 @@ void TaskLogs::Errand::fill(Source& source) {
   }
 }
 
-TaskLogs::Errand::Source* TaskLogs::Errand::earliest() {
+TaskLogs::Subscription::Source* TaskLogs::Subscription::earliest() {
   Source* out = nullptr;
   for (Source& source : sources_) {
     fill(source);
@@ -105,7 +105,7 @@ TaskLogs::Errand::Source* TaskLogs::Errand::earliest() {
   return out;
 }
 
-size_t TaskLogs::Errand::add(Source& source, services::LogPiece& piece) {
+size_t TaskLogs::Subscription::add(Source& source, services::LogPiece& piece) {
   LogReader::Line line = std::move(source.lines.front());
   source.lines.pop_front();
   constexpr size_t kBesideText = 16;
@@ -132,9 +132,9 @@ size_t TaskLogs::Errand::add(Source& source, services::LogPiece& piece) {
   return size;
 }
 
-std::optional<dispatch::SendLogsRequest> TaskLogs::Errand::next() {
+std::optional<dispatch::SendLogsRequest> TaskLogs::Subscription::next() {
   dispatch::SendLogsRequest out;
-  out.set_errand(asked_.errand);
+  out.set_errand(asked_.subscription);
   if (!std::exchange(opened_, true)) {
     if (const Status opened = open(); !opened) {
       out.set_error(opened.error().message);
@@ -167,35 +167,37 @@ struct TaskLogs::Look {
   Lifetime::Watch alive;
   Containers& containers;
   Strand& strand;
-  std::shared_ptr<Errand> errand;
+  std::shared_ptr<Subscription> subscription;
 
   void operator()() const {
     if (alive.ended() || containers.is_stopping()) return;
-    auto piece = errand->next();
+    auto piece = subscription->next();
     if (!piece) {
       containers.crew().after(kLookAgain, *this);
       return;
     }
-    strand.post([self = self, alive = alive, errand = errand, piece = std::move(*piece)]() mutable {
-      if (!alive.ended()) self->send(errand, std::move(piece));
+    strand.post([self = self, alive = alive, subscription = subscription,
+                 piece = std::move(*piece)]() mutable {
+      if (!alive.ended()) self->send(subscription, std::move(piece));
     });
   }
 };
 
 void TaskLogs::read(ReadLogs asked) {
-  go_on(std::make_shared<Errand>(containers_, std::move(asked), make_send_()));
+  read_next(std::make_shared<Subscription>(containers_, std::move(asked), make_send_()));
 }
 
-void TaskLogs::go_on(const std::shared_ptr<Errand>& errand) {
-  containers_.crew().post(Look{this, lifetime_.watch(), containers_, strand_, errand});
+void TaskLogs::read_next(const std::shared_ptr<Subscription>& subscription) {
+  containers_.crew().post(Look{this, lifetime_.watch(), containers_, strand_, subscription});
 }
 
-void TaskLogs::send(const std::shared_ptr<Errand>& errand, dispatch::SendLogsRequest piece) {
+void TaskLogs::send(const std::shared_ptr<Subscription>& subscription,
+                    dispatch::SendLogsRequest piece) {
   const bool last = piece.last();
-  errand->send(std::move(piece),
-               [this, alive = lifetime_.watch(), errand, last](const Status& taken) {
-                 if (taken && !last && !alive.ended()) go_on(errand);
-               });
+  subscription->send(std::move(piece),
+                     [this, alive = lifetime_.watch(), subscription, last](const Status& taken) {
+                       if (taken && !last && !alive.ended()) read_next(subscription);
+                     });
 }
 
 }  // namespace shoal::worker

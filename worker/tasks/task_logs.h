@@ -1,9 +1,9 @@
 // TaskLogs: sends the managers what tasks of this node wrote, when they ask for it.
 //
-// Each time they ask is an errand of its own: it reads the logs of its tasks, lines in the order of
+// Each request is a subscription of its own: it reads the logs of its tasks, lines in the order of
 // their time, and sends them in pieces, the next one when the last was taken. So one piece at a
-// time is on its way for each reader, beside what else the managers are told. An errand ends with
-// the containers, or when nobody reads any more.
+// time is on its way for each reader, beside what else the managers are told. A subscription ends
+// with the containers, or when nobody reads any more.
 //
 // Thread rule: the strand owns it. Reading blocks, and is done by the containers' crew;
 // `containers` and the strand outlive it.
@@ -29,18 +29,18 @@ class TaskLogs {
   // Sends one piece; `done` on the strand, when the next may come.
   using Send = std::function<void(dispatch::SendLogsRequest, std::function<void(Status)> done)>;
 
-  // `make_send` is called once for each errand.
+  // `make_send` is called once for each subscription.
   TaskLogs(Containers& containers, Strand& strand, std::function<Send()> make_send)
       : containers_(containers), strand_(strand), make_send_(std::move(make_send)) {}
 
   void read(ReadLogs asked);
 
  private:
-  class Errand;
+  class Subscription;
   struct Look;
 
-  void send(const std::shared_ptr<Errand>& errand, dispatch::SendLogsRequest piece);
-  void go_on(const std::shared_ptr<Errand>& errand);
+  void send(const std::shared_ptr<Subscription>& subscription, dispatch::SendLogsRequest piece);
+  void read_next(const std::shared_ptr<Subscription>& subscription);
 
   Containers& containers_;
   Strand& strand_;
