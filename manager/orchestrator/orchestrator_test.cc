@@ -259,7 +259,7 @@ TEST_F(OrchestratorTest, AGlobalServiceSaysWhichNodeCannotHaveItAndWhy) {
   set_memory("h2", 1 << 20);
   agent.task.image = "web:2";
   update(agent);
-  pass(10);
+  pass(15);
   EXPECT_EQ(running().size(), 3U) << "the old task stays on h2";
   EXPECT_THAT(store_.service(id_of<ServiceId>("web"))->update.message,
               HasSubstr("node h2 cannot run the task"));

@@ -191,10 +191,12 @@ struct SlotKind {
   bool lost = false;        // See ServicePlan::lost_slots.
   bool at_work = false;     // It counts against the concurrency of its job.
   bool acts = false;        // It has a step to take now.
-  // The next nine describe its part in a running update.
+  // The next eleven describe its part in a running update.
   bool failed = false;
   bool busy = false;      // It counts against the parallelism.
   bool resting = false;   // It only waits for the delay.
+  bool watched = false;   // It rests until some slot is proven.
+  bool proven = false;    // Its new task has outlasted the monitoring period.
   bool waits = false;     // The update cannot end yet.
   bool explains = false;  // The update's message may name it.
   bool begun = false;     // It is due, and a node has the task that will succeed its old one.

@@ -227,7 +227,7 @@ TEST_F(PlanTasksTest, TasksOfLostAndDrainedNodesAreReplacedAtOnce) {
 TEST_F(PlanTasksTest, AnUpdateTakesOneAtATime) {
   run(10);
   change_image();
-  EXPECT_EQ(run(20), 2U);
+  EXPECT_EQ(run(25), 2U);
   EXPECT_EQ(running(2), 3U);
   EXPECT_EQ(service_.update.state, UpdateState::kCompleted);
 }

@@ -154,6 +154,10 @@ class Updater {
     for (const auto& [key, slot] : slots_) {
       if (!slot.paused) assess(slot);
     }
+    if (!proven_) {
+      busy_ += watched_;
+      resting_ += watched_;
+    }
     if (!due_.empty() || busy_ + stalled_ != 0 || waits_) {
       take_turns();
       begin_swap();
@@ -180,6 +184,8 @@ class Updater {
     kind.failed = first_failure(service_, slot) != nullptr;
     kind.busy = busy_ != 0;
     kind.resting = resting_ != 0;
+    kind.watched = watched_ != 0;
+    kind.proven = proven_;
     kind.waits = waits_;
     kind.explains = !waits_for_.empty();
     kind.due = !due_.empty();
@@ -241,11 +247,16 @@ class Updater {
       // turn.
       const bool on_trial = !outcome->is_over() && update_grace(service_) != Duration();
       const Duration rest = on_trial ? std::max(how_.delay, how_.monitor) : how_.delay;
+      const bool monitored = !outcome->is_over() && is_ahead(plan_, since + how_.monitor, now_);
       if (!added && is_ahead(plan_, since + rest, now_)) {
         busy_ += slot.weight;
         resting_ += slot.weight;
+      } else if (!added && monitored && !back_) {
+        watched_ += slot.weight;
       }
-      if (!outcome->is_over() && is_ahead(plan_, since + how_.monitor, now_)) waits_ = true;
+      waits_ = waits_ || monitored;
+      const bool cut_short = outcome->is_over() && outcome->status.at < since + how_.monitor;
+      proven_ = proven_ || (ran && !monitored && !cut_short);
     } else if (task != nullptr && is_pending(*task)) {
       // A task that waits for the old one's room at its volume must get a turn, to fall back.
       const bool blocked =
@@ -389,6 +400,8 @@ class Updater {
   std::vector<const Slot*> due_;    // whose old task may be replaced now
   size_t busy_ = 0;                 // slots that count against the parallelism
   size_t resting_ = 0;              // those of them that only wait for the delay
+  size_t watched_ = 0;              // further slots, which count until `proven_`
+  bool proven_ = false;             // A new task has outlasted the monitoring period.
   size_t stalled_ = 0;              // slots whose new task has no suitable node
   size_t vacated_ = 0;              // those of them whose old task has stopped
   bool waits_ = false;              // for a new task to be trusted, or to be tried again

@@ -1,9 +1,13 @@
 // Rolling updates and rollbacks. Private to this folder.
 //
 // A slot counts against the parallelism from its first step until the update delay has passed since
-// its new task began to run or failed. A slot whose new task has no suitable node does not hold up
-// the slots whose successors do have room. It does hold up the others, so a mistyped constraint
-// stops no more tasks than the parallelism allows.
+// its new task began to run or failed. In an update, a slot also counts while its new task is
+// monitored, until one new task has outlasted that period. A release that crashes early therefore
+// costs one batch. A rollback does not wait for this, because it often ends an outage.
+//
+// A slot whose new task has no suitable node does not hold up the slots whose successors do have
+// room. It does hold up the others, so a mistyped constraint stops no more tasks than the
+// parallelism allows.
 #pragma once
 
 #include "manager/orchestrator/replacer.h"

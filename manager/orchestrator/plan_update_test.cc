@@ -27,6 +27,66 @@ TEST_F(PlanUpdateTest, AGlobalUpdateAlwaysShowsATaskThatDoesNotRunYet) {
   EXPECT_EQ(count("r2 running/running"), 3U);
 }
 
+class FirstBatchTest : public HandoverTest {
+ protected:
+  FirstBatchTest() {
+    web_.replicas = 6;
+    web_.update.monitor = web_.rollback.monitor = seconds(30);
+  }
+  void expect_one_batch_lost(size_t batch) {
+    start();
+    const size_t all = serving().size();
+    release();
+    pass(25);
+    ASSERT_EQ(count("r2 running/running"), batch);
+    const std::vector<const Task*> listed = tasks();
+    const Task task = **std::ranges::find_if(listed, [](const Task* each) {
+      return each->revision == 2 && each->status.state == TaskState::kRunning;
+    });
+    TaskStatus crashed = task.status;
+    crashed.state = TaskState::kFailed;
+    crashed.at = now_;
+    apply(ReportTasks{task.node_id, {{task.id, crashed}}});
+    pass(40);
+    EXPECT_EQ(status().state, UpdateState::kPaused);
+    EXPECT_EQ(count("r1 running/running"), all - batch);
+  }
+};
+
+TEST_F(FirstBatchTest, ACrashCostsOneReplica) { expect_one_batch_lost(1); }
+
+TEST_F(FirstBatchTest, ACrashCostsOneBatchUnderStartFirst) {
+  web_.update.parallelism = 2;
+  web_.update.order = UpdateOrder::kStartFirst;
+  expect_one_batch_lost(2);
+}
+
+TEST_F(FirstBatchTest, ACrashCostsOneNodeOfAGlobalService) {
+  web_.mode = ServiceMode::kGlobal;
+  web_.replicas = 1;
+  expect_one_batch_lost(1);
+}
+
+TEST_F(FirstBatchTest, LaterBatchesDoNotWaitEvenAfterAnElection) {
+  start();
+  release();
+  pass(29);
+  orchestrator_.become_leader();
+  pass();
+  EXPECT_EQ(count("r2 running/running"), 1U);
+  pass(25);
+  EXPECT_EQ(count("r2 running/running"), 6U);
+}
+
+TEST_F(FirstBatchTest, ARollbackDoesNotWait) {
+  start();
+  release();
+  pass(100);
+  apply(UpdateService{service().id, 0, {}, true});
+  pass(25);
+  EXPECT_EQ(count("r1 running/running"), 6U);
+}
+
 TEST_F(PlanUpdateTest, APendingReplicaDoesNotBlockTheOthers) {
   web_.replicas = 4;
   web_.task.placement.most_per_node = 1;

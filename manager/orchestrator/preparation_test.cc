@@ -29,7 +29,7 @@ class PreparationTest : public HandoverTest {
     return out;
   }
   void expect_completion() {
-    pass(20);
+    pass(25);
     EXPECT_EQ(status().message, "update completed");
     EXPECT_EQ(count("r" + std::to_string(service().revision) + " running/running"), web_.replicas);
   }

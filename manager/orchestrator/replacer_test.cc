@@ -122,7 +122,7 @@ TEST_F(ReplacerTest, StartFirstFallsBackWhenTheOldTaskHoldsThePort) {
   start();
   release();
   EXPECT_EQ(serving().size(), 3U) << "the successor is prepared first";
-  EXPECT_EQ(fewest_during(20), 2U);
+  EXPECT_EQ(fewest_during(25), 2U);
   EXPECT_EQ(count("r2 running/running"), 3U);
   EXPECT_EQ(status().message,
             "update completed; start-first fell back to stop-first (host-mode port 8080 already in "
@@ -135,7 +135,7 @@ TEST_F(ReplacerTest, StartFirstFallsBackWhenTheOldTaskHoldsTheLastPlace) {
   web_.update.order = UpdateOrder::kStartFirst;
   start();
   release();
-  EXPECT_EQ(fewest_during(20), 2U);
+  EXPECT_EQ(fewest_during(25), 2U);
   EXPECT_EQ(count("r2 running/running"), 3U);
   EXPECT_EQ(status().state, UpdateState::kCompleted);
   EXPECT_EQ(status().stop_first_reason, "replica limit of 1 reached");
@@ -213,7 +213,7 @@ TEST_F(ReplacerTest, APendingTaskFallsBackOnceOnlyTheOldTaskHoldsTheRoomAtItsVol
   const Task other = *tasks()[tasks()[0]->slot == waiting ? 1 : 0];
   for (const char* name : {"h2", "h3"}) set_availability(name, Availability::kActive);
   fail(other);
-  pass(20);
+  pass(25);
   EXPECT_EQ(status().state, UpdateState::kCompleted);
   EXPECT_EQ(count("r2 running/running"), 2U);
 }

@@ -50,7 +50,7 @@ TEST_F(SlicesTest, AParallelismAboveOneSliceIsKept) {
   start();
   release();
   EXPECT_EQ(count("r2 assigned/ready"), 1200U);
-  EXPECT_EQ(fewest_during(20), kMany - 1200);
+  EXPECT_EQ(fewest_during(25), kMany - 1200);
   EXPECT_EQ(status().state, UpdateState::kCompleted);
 }
 
