@@ -162,6 +162,11 @@ UPDATES = [
               "live tasks": '{"v1 running": 1}', UPDATE_STATE: "paused"}),
            Rule(one_of(TASKS, PACE, STATUS), scenario="missing-image", step="rollback", when={
                "slots": '{"v1 running stays": 1}', UPDATE_STATE: "rollback_completed"})]),
+    Entry("An update goes on as soon as a new task runs.",
+          "It watches its first batch for the monitor period.",
+          "A release that crashes after a few seconds costs one batch, and not every replica.",
+          [Rule(one_of(TASKS, PACE), scenario="exit-in-first-batch", step="update .*", when={
+              "live tasks": '{"v1 running": 2, "v2 ready": 1}', UPDATE_STATE: "paused"})]),
 ]
 
 NODES = [

@@ -118,6 +118,8 @@ FAILURE = {
                                   update(**ROLLED_BACK)],
     "exit-while-monitored": [create(monitor="10s", restart_delay=FOREVER),
                              update(version=2, work=2)],
+    "exit-in-first-batch": [create(replicas=3, monitor="20s", restart_delay=FOREVER),
+                            update(version=2, work=12)],
     "exit-after-monitoring": [create(monitor="1s", restart_delay=FOREVER),
                               update(version=2), crash("USR1")],
     "rollback-twice": [create(replicas=2), rollback(), update(version=2), rollback(), rollback()],
