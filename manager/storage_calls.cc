@@ -24,7 +24,7 @@ void add_needs_of_services(const Store& store, const DataMove& move,
     const Service* service = store.service(moved.id);
     if (service == nullptr) continue;
     const ServiceSpec& spec = service->spec;
-    const std::string reference = pinned_image(spec.task.image, spec.task.image_digest);
+    const std::string reference = image_to_run(spec.task);
     if (images.insert(reference).second) {
       agent::ExamineStorageRequest::Image& image = *out.add_images();
       image.set_reference(reference);

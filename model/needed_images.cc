@@ -38,9 +38,7 @@ std::string image_key(std::string_view reference) {
   return name->repository + (name->digest.empty() ? ":" + name->tag : "@" + name->digest);
 }
 
-std::string image_key(const TaskSpec& task) {
-  return image_key(pinned_image(task.image, task.image_digest));
-}
+std::string image_key(const TaskSpec& task) { return image_key(image_to_run(task)); }
 
 void NeededImages::add(const Service& service) {
   add(service, service.spec.task);

@@ -58,5 +58,15 @@ TEST(NeededImages, AnUpdateIsAChangeEvenIfTheTagStays) {
   EXPECT_NE(before, after);
 }
 
+TEST(NeededImages, AServiceThatIsPinnedToAnIdNeedsOnlyThatImage) {
+  Service app;
+  app.spec.task.image = "app";
+  app.spec.task.image_id = kSomeId;
+  NeededImages needed;
+  needed.add(app);
+  EXPECT_NE(needed.find(kSomeId), nullptr);
+  EXPECT_EQ(needed.find(image_key("app")), nullptr);
+}
+
 }  // namespace
 }  // namespace shoal::manager

@@ -30,6 +30,10 @@ std::string pinned_image(const std::string& image, const std::string& digest) {
   return image + "@" + digest;
 }
 
+std::string image_to_run(const TaskSpec& task) {
+  return task.image_id.empty() ? pinned_image(task.image, task.image_digest) : task.image_id;
+}
+
 std::optional<RegistryCredentials> credentials_for(const Service& service, std::string_view image) {
   const auto& all = service.registry_credentials;
   if (all.empty()) return std::nullopt;

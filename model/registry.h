@@ -21,6 +21,8 @@ std::string image_registry(std::string_view image);
 
 // Returns "image@digest". An image that names a digest itself, or has none, stays as it is.
 std::string pinned_image(const std::string& image, const std::string& digest);
+// Returns the reference by which nodes find a task's image: its ID if it is pinned to one.
+std::string image_to_run(const TaskSpec& task);
 
 // Returns the credentials that `service` has for the registry of `image`.
 std::optional<RegistryCredentials> credentials_for(const Service& service, std::string_view image);

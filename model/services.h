@@ -116,6 +116,7 @@ struct TaskSpec {
   Unknown unknown;
   // The OCI runtime, or empty for each node's default. The leader sets it (model/spec/runtime.h).
   std::string runtime{};
+  std::string image_id{};  // what `image` named on a manager when it was pinned; empty: no such pin
 
   friend bool operator==(const TaskSpec&, const TaskSpec&) = default;
 };

@@ -36,7 +36,7 @@ Backend::Backend(Lifecycle& node, ClusterRouter& cluster, worker::Containers& ru
   add_resource_routes(routes_, *this);
   add_registry_routes(routes_, runtime);
   add_service_routes(routes_, cluster,
-                     {std::bind_front(resolve_service_image, std::ref(runtime)),
+                     {std::bind_front(resolve_service_image, std::ref(runtime), std::ref(supply)),
                       std::bind_front(&ClusterRouter::stored_credentials, &cluster)});
   add_system_routes(routes_, *this, describe_runtime(runtime));
   add_describe_image_route(routes_, runtime);

@@ -5,6 +5,7 @@
 #include "api/backend/build_routes.h"
 #include "api/backend/image_filters.h"
 #include "api/backend/parts.h"
+#include "api/backend/registry_routes.h"
 #include "api/backend/routes.h"
 #include "api/backend/runtime_calls.h"
 #include "api/backend/stream_senders.h"
@@ -119,6 +120,22 @@ Result<images::ResolvedImage> resolve_in_registry(worker::Containers& runtime,
     added.set_architecture(platform.architecture);
     added.set_variant(platform.variant);
   }
+  return out;
+}
+
+// For a service, the order is that of resolve_service_image().
+Result<images::ResolvedImage> resolve_for_client(worker::Containers& runtime,
+                                                 worker::ImageSupply& supply,
+                                                 const images::ResolveImageRequest& request) {
+  const auto tagged = request.for_service() ? supply.find_tag_to_pin(request.name()) : std::nullopt;
+  if (!tagged || tagged->registry_tag()) return resolve_in_registry(runtime, request);
+  if (!request.auth().username().empty() || !request.auth().identity_token().empty()) {
+    if (auto found = resolve_in_registry(runtime, request)) return found;
+  }
+  images::ResolvedImage out;
+  out.set_id(tagged->id());
+  out.set_tagged_at(tagged->named_at());
+  if (const auto platform = platform_to_pin(*tagged)) *out.add_platforms() = *platform;
   return out;
 }
 
@@ -287,7 +304,9 @@ void add_image_routes(Routes& routes, worker::Containers& runtime, worker::Image
   calls.add(rpc::kPruneNodeImages, [&supply](worker::Containers& all, const auto& request) {
     return prune_node_images(all, supply, request);
   });
-  calls.add(rpc::kResolveImage, resolve_in_registry);
+  calls.add(rpc::kResolveImage, [&supply](worker::Containers& all, const auto& request) {
+    return resolve_for_client(all, supply, request);
+  });
   add_build_routes(routes, runtime, builds);
   const auto measuring = std::make_shared<std::atomic<int>>(0);
   calls.add(rpc::kMeasureDiskUsage, [=](worker::Containers& all, const auto& request) {

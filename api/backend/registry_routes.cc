@@ -1,10 +1,13 @@
 #include "api/backend/registry_routes.h"
 
 #include "api/backend/parts.h"
+#include "base/types/format.h"
+#include "base/types/strings.h"
 #include "containers/engine/containers.h"
 #include "containers/images/registry_reader.h"
 #include "model/registry.h"
 #include "model/wire/registry_auth.h"
+#include "worker/supply/image_supply.h"
 
 namespace shoal::api {
 namespace {
@@ -45,7 +48,39 @@ Result<ImagePin> pin_from_registry(worker::Images& images, const std::string& im
   return pin;
 }
 
+Result<ImagePin> pin_service_image(worker::ImageSupply& supply, const std::string& image,
+                                   const ServiceImagePorts::Credentials& credentials,
+                                   const ImagePin& earlier, Duration timeout) {
+  const auto tagged = supply.find_tag_to_pin(image);
+  // The registry's image of that name may be a stranger's.
+  if (!tagged && !credentials && !earlier.id.empty()) {
+    return not_found(
+        format("no reachable manager has the tag {}, so build, load or pull it", image));
+  }
+  if (!tagged || tagged->registry_tag()) {
+    return pin_from_registry(supply.images(), image, credentials, timeout);
+  }
+  if (credentials) {
+    Result<ImagePin> pin = pin_from_registry(supply.images(), image, credentials, timeout);
+    if (pin || !earlier.digest.empty()) return pin;
+  }
+  ImagePin pin{"", {}, tagged->id()};
+  if (const auto platform = platform_to_pin(*tagged)) {
+    pin.platforms.push_back(format("{}/{}", platform->os(), platform->architecture()));
+  }
+  return pin;
+}
+
 }  // namespace
+
+std::optional<images::ResolvedImage::Platform> platform_to_pin(const supply::Offer& offer) {
+  const auto parts = split(offer.platform(), '/');
+  if (parts.size() < 2 || parts[0].empty() || parts[1].empty()) return std::nullopt;
+  images::ResolvedImage::Platform platform;
+  platform.set_os(std::string(parts[0]));
+  platform.set_architecture(std::string(parts[1]));
+  return platform;
+}
 
 void add_registry_routes(Routes& routes, worker::Containers& runtime) {
   routes.add(rpc::kLogin, [&runtime](const auto& request, const auto& reply) {
@@ -56,11 +91,13 @@ void add_registry_routes(Routes& routes, worker::Containers& runtime) {
   });
 }
 
-void resolve_service_image(worker::Containers& runtime, const std::string& image,
-                           const ServiceImagePorts::Credentials& credentials, Duration timeout,
+void resolve_service_image(worker::Containers& runtime, worker::ImageSupply& supply,
+                           const std::string& image,
+                           const ServiceImagePorts::Credentials& credentials,
+                           const ImagePin& earlier, Duration timeout,
                            const std::function<void(Result<ImagePin>)>& done) {
-  const auto job = [&runtime, image, credentials, timeout, done] {
-    done(pin_from_registry(runtime.images(), image, credentials, timeout));
+  const auto job = [&supply, image, credentials, earlier, timeout, done] {
+    done(pin_service_image(supply, image, credentials, earlier, timeout));
   };
   if (!runtime.crew().post(job)) done(stopping_error());
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "model/container/image_name.h"
 #include "model/registry.h"
 #include "model/wire/registry_wire.h"
@@ -31,18 +32,20 @@ bool names_a_repository(const std::string& image) {
 
 void set_pin(const ImagePin& pin, services::TaskSpec& task) {
   task.set_image_digest(pin.digest);
+  task.set_image_id(pin.id);
   task.mutable_placement()->mutable_platforms()->Assign(pin.platforms.begin(), pin.platforms.end());
 }
 
 ImagePin pin_of(const services::TaskSpec& task) {
   const auto& platforms = task.placement().platforms();
-  return {task.image_digest(), {platforms.begin(), platforms.end()}};
+  return {task.image_digest(), {platforms.begin(), platforms.end()}, task.image_id()};
 }
 
 // A client builds an update from the stored spec, so a new image arrives with the old image's pin.
 void drop_stale_pin(const services::TaskSpec& stored, services::TaskSpec& task) {
   if (task.image() == stored.image()) return;
   if (task.image_digest() == stored.image_digest()) task.clear_image_digest();
+  if (task.image_id() == stored.image_id()) task.clear_image_id();
   if (pin_of(task).platforms == pin_of(stored).platforms) {
     task.mutable_placement()->clear_platforms();
   }
@@ -63,7 +66,8 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
   void create() { prepare(may_resolve()); }
 
   void update() {
-    if (request_.rollback() || pinned_by_client()) return prepare(false);
+    const bool keeps_pin = pinned_by_client() && task().image_id().empty();
+    if (request_.rollback() || keeps_pin) return prepare(false);
     control::InspectServiceRequest inspect;
     inspect.set_service(request_.service());
     cluster_.call(rpc::kInspectService, std::move(inspect), reply_.deadline(),
@@ -85,11 +89,14 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
   void compare_with(const services::Service& service) {
     const services::TaskSpec& stored = service.spec().task();
     service_ = manager::ServiceId(service.id());
-    drop_stale_pin(stored, task());
     const bool same_image = task().image() == stored.image();
     if (same_image) earlier_pin_ = pin_of(stored);
-    // The nodes of a service that is not pinned ask the registry themselves when it is forced.
-    const bool forced = task().force() > stored.force() && !stored.image_digest().empty();
+    // The nodes of a service that is not pinned look for the tag themselves when it is forced.
+    const bool forced = task().force() > stored.force() &&
+                        !(stored.image_digest().empty() && stored.image_id().empty());
+    // Docker's client does not see a pin to an ID, and expects --force to release a rebuilt tag.
+    if (pinned_by_client()) return prepare(forced && task().image_id() == earlier_pin_.id);
+    drop_stale_pin(stored, task());
     prepare(request_.resolve_image() == control::RESOLVE_IMAGE_ALWAYS ||
             (may_resolve() && (!same_image || forced)));
   }
@@ -115,7 +122,7 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     // The managers refuse credentials for another registry. This one must not see them.
     const std::string registry = manager::image_registry(task().image());
     if (credentials && manager::server_registry(credentials->registry) != registry) return submit();
-    ports_.resolve(task().image(), credentials, resolve_timeout(reply_.deadline()),
+    ports_.resolve(task().image(), credentials, earlier_pin_, resolve_timeout(reply_.deadline()),
                    [self = this->shared_from_this()](Result<ImagePin> pin) {
                      self->take_pin(std::move(pin));
                      self->submit();
@@ -131,6 +138,10 @@ class ServiceWrite : public std::enable_shared_from_this<ServiceWrite<Request, R
     }
     set_pin(earlier_pin_, task());
     if (names_digest) return;
+    if (!earlier_pin_.id.empty()) {
+      return warnings_.push_back(format("the service stays pinned to the image {}: {}",
+                                        earlier_pin_.id, pin.error().message));
+    }
     std::string warning = "image " + image +
                           " could not be accessed on a registry to record its digest (" +
                           pin.error().message + "). ";

@@ -1,5 +1,6 @@
-// The routes that create and update services. They pin the image's tag to its digest and record the
-// image's platforms, and then pass the request on to the managers (docs/guides/images.md).
+// The routes that create and update services. They pin the image's tag to a registry's digest or to
+// the ID of a manager's image, record the image's platforms, and then pass the request on to the
+// managers (docs/guides/images.md).
 #pragma once
 
 #include <functional>
@@ -13,16 +14,19 @@
 namespace shoal::api {
 
 struct ImagePin {
-  std::string digest;  // empty: the image was loaded or imported, so it belongs to no registry
+  std::string digest;  // in the image's registry
   std::vector<std::string> platforms;
+  std::string id{};  // instead of a digest, for a tag that a user has set on a manager
 };
 
 // Neither function may block. Each calls its last argument once, on any thread.
 struct ServiceImagePorts {
   using Credentials = std::optional<manager::RegistryCredentials>;
 
-  // Asks the registry of `image`, for at most `timeout`.
-  std::function<void(const std::string& image, const Credentials& credentials, Duration timeout,
+  // Asks the managers, and then the registry of `image` for at most `timeout`. `earlier` is the pin
+  // that the service has for this image.
+  std::function<void(const std::string& image, const Credentials& credentials,
+                     const ImagePin& earlier, Duration timeout,
                      std::function<void(Result<ImagePin>)> done)>
       resolve;
   // Reads the credentials that a service has for the registry of `image`.

@@ -39,8 +39,8 @@ class ServiceRoutes : public testing::Test, public rpc::Handler {
       *stored_.mutable_spec() = request.spec();
       reply(control::UpdateServiceResponse());
     });
-    const auto resolve = [this](const std::string& image, const auto& login, Duration,
-                                const auto& done) {
+    const auto resolve = [this](const std::string& image, const auto& login, const ImagePin&,
+                                Duration, const auto& done) {
       asked_.push_back(image + (login ? " as " + login->username : ""));
       done(registry_);
     };
@@ -79,7 +79,7 @@ class ServiceRoutes : public testing::Test, public rpc::Handler {
     return send(rpc::kUpdateService, request);
   }
   std::string pin() const {
-    std::string out = stored_.spec().task().image_digest();
+    std::string out = stored_.spec().task().image_digest() + stored_.spec().task().image_id();
     for (const auto& platform : stored_.spec().task().placement().platforms())
       out += " " + platform;
     return out;
@@ -110,6 +110,34 @@ TEST_F(ServiceRoutes, ThePinMovesOnlyWithTheImageOrByForce) {
   when_ = control::RESOLVE_IMAGE_ALWAYS;
   update("web:3", 1);
   EXPECT_EQ(pin(), "four");
+}
+
+TEST_F(ServiceRoutes, APinToAnIdKeepsTheTagAndMovesOnlyOnRequest) {
+  registry_ = ImagePin{"", {"linux/amd64"}, "first"};
+  create("app");
+  registry_ = ImagePin{"", {}, "second"};
+  update("app");
+  EXPECT_EQ(pin(), "first linux/amd64");
+  update("app", 1);
+  EXPECT_EQ(pin(), "second");
+  EXPECT_EQ(stored_.spec().task().image(), "app");
+  registry_ = not_found("no tag");
+  EXPECT_EQ(update("app", 2), "the service stays pinned to the image second: no tag");
+  EXPECT_EQ(pin(), "second");
+  when_ = control::RESOLVE_IMAGE_NEVER;
+  update("other", 2);
+  EXPECT_EQ(pin(), "");
+}
+
+TEST_F(ServiceRoutes, DockersClientRenewsAPinToAnIdByForce) {
+  registry_ = ImagePin{"", {}, "first"};
+  create("app");
+  when_ = control::RESOLVE_IMAGE_BY_CLIENT;
+  registry_ = ImagePin{"", {}, "second"};
+  update("app");
+  EXPECT_EQ(pin(), "first");
+  update("app", 1);
+  EXPECT_EQ(pin(), "second");
 }
 
 TEST_F(ServiceRoutes, AFailureKeepsThePinOfTheSameImageOnly) {

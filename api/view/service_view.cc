@@ -252,6 +252,7 @@ std::string service_text(const control::InspectServiceResponse& response) {
   line("Spread over:", joined(task.placement().spread()));
   line("Platforms:", joined(task.placement().platforms()));
   line("Image:", manager::pinned_image(task.image(), task.image_digest()));
+  line("Image ID:", task.image_id());
   const auto container = readable_container(task);
   line("Args:", joined(container.command()));
   line("Env:", joined(container.env()));

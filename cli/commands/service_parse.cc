@@ -189,7 +189,7 @@ class Builder {
                   "Send your login for the image's registry to the nodes that run the tasks")
         ->check(boolean_value());
     app->add_flag("--no-resolve-image", flags.no_resolve_image,
-                  "Do not ask the registry for the image's digest and platforms")
+                  "Do not pin the image to its digest or ID")
         ->check(boolean_value());
   }
 

@@ -135,6 +135,7 @@ Names storage_of_run(const deploy::Project& project, const Arguments& run) {
 std::string live_image(const Deployment& deployment, const std::string& key) {
   const auto image_of = [](const Observation& seen) {
     const services::TaskSpec& task = seen.state.service().spec().task();
+    if (!task.image_id().empty()) return task.image_id();
     return manager::pinned_image(task.image(), task.image_digest());
   };
   const auto own = deployment.services.find(key);

@@ -120,7 +120,7 @@ Result<containers::CreateResponse> Containers::create(const containers::CreateRe
     SHOAL_TRY(networks_.check_settings(each.network(), each.spec()));
   }
   const Took took;
-  const Images::Found image = SHOAL_TRY(images_.find(request.spec().image()));
+  const Images::Found image = SHOAL_TRY(images_.find_for(request.spec()));
   containers::ContainerSpec spec = SHOAL_TRY(host_.complete_spec(request.spec(), *image.config));
   apply_defaults(places_.defaults, spec);
   SHOAL_TRY(find_runtime(places_.runtimes, runtime_of(spec)));

@@ -64,6 +64,9 @@ class Images {
 
   // Matches `reference` and fails as find_record() does.
   Result<Found> find(const std::string& reference);
+  Result<Found> find_for(const containers::ContainerSpec& spec) {
+    return find(spec.image_id().empty() ? spec.image() : spec.image_id());
+  }
   Result<std::vector<containers::Image>> list();
   Result<std::vector<containers::Image>> load(const containers::LoadImagesRequest& request);
   Result<containers::Image> import(const containers::ImportImageRequest& request);

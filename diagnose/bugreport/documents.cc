@@ -46,7 +46,7 @@ constexpr std::pair<std::string_view, std::string_view> kShownFields[] = {
     {"services.Placement", "platforms !constraints"},
     {"services.Restart", ""},
     {"services.FileUse", "file_id name"},
-    {"services.TaskSpec", "image image_digest container restart placement networks files"},
+    {"services.TaskSpec", "image image_digest image_id container restart placement networks files"},
     {"services.UpdateConfig", ""},
     {"services.ServiceSpec", "name task update rollback ports !labels"},
     {"services.UpdateStatus", "~message"},

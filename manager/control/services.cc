@@ -202,6 +202,7 @@ Result<ServiceSpec> normalise(ServiceSpec spec) {
   }
   SHOAL_TRY(check_job(spec));
   SHOAL_TRY(check_image_digest(spec.task.image_digest));
+  SHOAL_TRY(check_image_digest(spec.task.image_id));
   SHOAL_TRY(check_resources(spec.task.reserved));
   return spec;
 }

@@ -13,6 +13,7 @@ Service service_with_login() {
   service.id = ServiceId(std::string(kIdLength, 's'));
   service.spec.task.image = "hub.test/web";
   service.spec.task.image_digest = "sha256:" + std::string(64, 'a');
+  service.spec.task.image_id = "sha256:" + std::string(64, 'b');
   service.registry_credentials = {{"hub.test", "user", "the-password", "the-token"}};
   return service;
 }

@@ -141,6 +141,7 @@ Result<containers::ContainerSpec> expand_task_spec(const manager::TaskSpec& task
   service.spec.name = context.service_name;
   spec.set_name(manager::name_of(service, context.task));
   spec.set_image(task.image);
+  spec.set_image_id(task.image_id);
   if (!task.runtime.empty()) set_runtime(task.runtime, spec);
   SHOAL_TRY(expand_templates(spec, template_data(context, spec.name())));
   // The managers start another task in its place; until then its log is there.

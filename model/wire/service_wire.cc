@@ -234,6 +234,7 @@ services::TaskSpec to_wire(const TaskSpec& spec) {
   services::TaskSpec out;
   out.set_image(spec.image);
   out.set_image_digest(spec.image_digest);
+  out.set_image_id(spec.image_id);
   out.set_container(spec.container);
   out.set_runtime(spec.runtime);
   out.set_reserved_nano_cpus(spec.reserved.nano_cpus);
@@ -241,9 +242,7 @@ services::TaskSpec to_wire(const TaskSpec& spec) {
   *out.mutable_generic_resources() = to_wire(spec.reserved.generic);
   *out.mutable_restart() = to_wire(spec.restart);
   auto& placement = *out.mutable_placement();
-  for (const std::string& constraint : spec.placement.constraints) {
-    placement.add_constraints(constraint);
-  }
+  for (const std::string& each : spec.placement.constraints) placement.add_constraints(each);
   for (const std::string& label : spec.placement.spread) placement.add_spread(label);
   placement.set_most_per_node(spec.placement.most_per_node);
   for (const std::string& platform : spec.placement.platforms) placement.add_platforms(platform);
@@ -263,6 +262,7 @@ Result<TaskSpec> from_wire(const services::TaskSpec& spec) {
   TaskSpec out;
   out.image = SHOAL_TRY(text(spec.image(), "the image", kMaxText));
   out.image_digest = SHOAL_TRY(text(spec.image_digest(), "the image digest", kMaxText));
+  out.image_id = SHOAL_TRY(text(spec.image_id(), "the image ID", kMaxText));
   out.container = SHOAL_TRY(text(spec.container(), "the container", kMaxContainer));
   out.runtime = SHOAL_TRY(text(spec.runtime(), "the runtime", kMaxUnknown));
   if (spec.reserved_nano_cpus() < 0 || spec.reserved_memory() < 0) {

@@ -6,6 +6,7 @@
 #include "containers/engine/containers.h"
 #include "manager/api/image_access.h"
 #include "manager/security/data_key.h"
+#include "manager/store/cluster_version.h"
 #include "node/context.h"
 #include "node/identity/live_files.h"
 
@@ -93,8 +94,12 @@ worker::SupplyPorts make_supply_ports(Context& c) {
   ports.role = [&c] {
     return c.strand.call([&c] {
       const bool is_manager = c.manager || c.member.locked();
+      // The version never falls, so a follower's answer is safe.
+      const auto store = replica_of(c);
+      const bool may_pin_ids =
+          store && manager::require_version(**store, manager::ClusterVersion::k0_7, "").ok();
       return worker::SupplyPorts::Role{c.worker != nullptr, is_manager,
-                                       is_manager ? c.paths.state_dir : ""};
+                                       is_manager ? c.paths.state_dir : "", may_pin_ids};
     });
   };
   ports.managers = [&c] {

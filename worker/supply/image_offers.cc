@@ -33,6 +33,7 @@ std::optional<std::pair<containerd::Image, supply::Offer>> offer_of(const ImageR
   offer.set_id(record_id(*record));
   offer.set_manifest_digest(record->target().digest());
   offer.set_digest(record_digest(*record));
+  offer.set_platform(record_label(*record, image_label::kPlatform));
   offer.set_registry_tag(is_tag && has_origin(*record));
   ImageReceipt receipt{.named_at = nanoseconds_of(record->updated_at())};
   if (is_received(*record)) receipt = decode_receipt(record_label(*record, image_label::kReceived));

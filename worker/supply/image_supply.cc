@@ -8,6 +8,7 @@
 #include "base/runtime/log.h"
 #include "base/runtime/thread_start.h"
 #include "model/container/image_name.h"
+#include "worker/supply/image_offers.h"
 #include "worker/supply/supply_rules.h"
 
 namespace shoal::worker {
@@ -158,6 +159,21 @@ ImageLookup look_up_images(const ImageSources& managers, const std::vector<std::
 Result<ImageLookup> ImageSupply::look_up(const std::vector<std::string>& keys) {
   const ImageRecords held = SHOAL_TRY(images_.names().list());
   return look_up_images(ports_.managers(), keys, held, images_.stop_token());
+}
+
+std::optional<supply::Offer> ImageSupply::find_tag_to_pin(const std::string& image) {
+  const std::string key = manager::image_key(image);
+  if (key.empty() || !manager::is_tag_key(key) || !ports_.role().may_pin_ids) return std::nullopt;
+  // Without containerd, the other managers may still have the tag.
+  const auto listed = images_.names().list();
+  const ImageRecords held = listed ? *listed : ImageRecords();
+  const auto own = offer_of(held, key);
+  if (!own || is_received(own->first)) {
+    const ImageLookup lookup = look_up_images(ports_.managers(), {key}, held, images_.stop_token());
+    if (lookup.offers.contains(key)) return lookup.offers.at(key).offer;
+  }
+  if (!own) return std::nullopt;
+  return own->second;
 }
 
 Status ImageSupply::receive(const OfferedImage& image) {

@@ -27,6 +27,7 @@ struct SupplyPorts {
     bool in_cluster = false;
     bool is_manager = false;
     std::string raft_dir;  // empty on a worker
+    bool may_pin_ids = false;  // This is a manager, and all nodes know TaskSpec::image_id.
   };
   using Needed = Result<std::shared_ptr<const manager::NeededImages>>;
 
@@ -58,6 +59,9 @@ class ImageSupply {
   const SupplyPorts& ports() const { return ports_; }
 
   Result<ImageLookup> look_up(const std::vector<std::string>& keys);
+  // Returns the image that the tag `image` names on this manager, or else on another one. Returns
+  // nothing if no reachable manager has the tag, or if services cannot be pinned to IDs here.
+  std::optional<supply::Offer> find_tag_to_pin(const std::string& image);
   // Never moves a name that a user gave on this node.
   Status receive(const OfferedImage& image);
   // It grows with each image that was received.

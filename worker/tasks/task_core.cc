@@ -72,7 +72,7 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
   // For a wanted task, the leader answers a shutdown of the host, which may be over by now.
   held.drained = task.stop && host_stopping_;
   if (!task.spec.image.empty()) {
-    held.image = manager::pinned_image(task.spec.image, task.spec.image_digest);
+    held.image = manager::image_to_run(task.spec);
     held.pull_key = PullBackoff::key_of(task);
   }
   if (!task.service_name.empty()) {

@@ -117,23 +117,6 @@ class ImageFetch {
     return ok_status();
   }
 
-  // A user has loaded or built the image here. If no manager has such an image, the other nodes run
-  // the registry's. This node then does so too, as in Swarm, and its own image loses the tag.
-  Status follow_registry() {
-    const auto lookup = supply_.look_up({key_});
-    if (!lookup || !lookup->failures.empty()) return ok_status();
-    if (lookup->offers.contains(key_) && !lookup->offers.at(key_).offer.registry_tag()) {
-      return ok_status();
-    }
-    const Status found = with_each_login(image_, [&](containers::RegistryAuth auth) {
-      const RegistryAccess access{std::move(auth), false, kSilentRegistry, images_.stop_token()};
-      const auto target = describe_target(images_.registries(), key_, access);
-      return target ? ok_status() : Status(target.error());
-    });
-    const Status pulled = found ? pull({}) : ok_status();
-    return pulled ? pulled : pull_error(pulled.error());
-  }
-
  private:
   // Returns the image that a user has built, loaded or tagged under this tag on a manager.
   std::optional<OfferedImage> managers_own_image() {
@@ -250,17 +233,14 @@ class ImageFetch {
 
 }  // namespace
 
-std::string image_of_task(const AssignedTask& task) {
-  return manager::pinned_image(task.spec.image, task.spec.image_digest);
-}
-
 TaskImage image_to_fetch(const Catalogue& catalogue, const std::string& reference) {
   TaskImage out{reference};
   std::map<std::pair<ServiceId, uint64_t>, bool> had_container;
   for (const auto& [id, assigned] : catalogue.tasks()) {
     const manager::Task& task = assigned.task;
     const bool has_container = !task.status.container.empty();
-    if (image_of_task(assigned) != reference || (task.is_over() && !has_container)) continue;
+    if (manager::image_to_run(assigned.spec) != reference) continue;
+    if (task.is_over() && !has_container) continue;
     had_container[{task.service_id, task.revision}] |= has_container;
     const auto& login = assigned.registry_credentials;
     if (login && std::ranges::count(out.logins, *login) == 0) out.logins.push_back(*login);
@@ -294,8 +274,6 @@ Result<std::string> fetch_task_image(ImageSupply& supply, const TaskImage& image
     SHOAL_TRY(ImageFetch(supply, image).follow_tag());
   } else if (image.refresh && found->pulled_by) {
     SHOAL_TRY(ImageFetch(supply, image).refresh(*found));
-  } else if (image.refresh) {
-    SHOAL_TRY(ImageFetch(supply, image).follow_registry());
   }
   return std::string();
 }

@@ -4,7 +4,8 @@
 // pinned, the first task of each revision also asks the registry whether the tag was pushed again.
 // An image that cannot be pulled, or that is named by its ID, comes from a manager. So does a tag
 // that a user has set on a manager, because the registry may have another image of that name. A tag
-// that came from a manager is checked against the managers instead of the registry.
+// that came from a manager is checked against the managers instead of the registry. A tag that a
+// user has set on this node is never moved.
 //
 // Thread rule: the functions that read the catalogue run on its strand. The others block.
 #pragma once
@@ -20,14 +21,11 @@ namespace shoal::worker {
 class ImageSupply;
 
 struct TaskImage {
-  std::string reference;  // as image_of_task() returns it
+  std::string reference;  // as manager::image_to_run() returns it
   bool refresh = false;   // this tag may stand for a newer image by now
   // The different credentials of the tasks that wait for the image.
   std::vector<manager::RegistryCredentials> logins;
 };
-
-// Returns the task's image, with the digest that its service is pinned to.
-std::string image_of_task(const AssignedTask& task);
 
 // Describes the image for all tasks that wait for it (TaskStep::Kind::kFetch).
 TaskImage image_to_fetch(const Catalogue& catalogue, const std::string& reference);

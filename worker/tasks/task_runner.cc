@@ -7,6 +7,7 @@
 #include "base/runtime/log.h"
 #include "base/runtime/shortage_log.h"
 #include "containers/lifecycle/check_fault.h"
+#include "model/registry.h"
 #include "model/task_conditions.h"
 #include "worker/tasks/task_files.h"
 #include "worker/tasks/task_image.h"
@@ -293,7 +294,9 @@ void TaskRunner::make(const TaskStep& step) {
                   ? Result<containers::ContainerSpec>(
                         not_found("the task is no longer assigned to this node"))
                   : container_of_task(assigned->second, catalogue_, place_);
-  if (spec) spec->set_image(image_of_task(assigned->second));
+  if (spec) {
+    spec->set_image(manager::pinned_image(spec->image(), assigned->second.spec.image_digest));
+  }
   const auto orders = spec ? copy_orders_of(assigned->second, place_) : manager::CopyOrders();
   run_step(starts_, step, [this, spec = std::move(spec), orders](const Done& done) {
     if (!spec) return done(spec.error());

@@ -20,7 +20,7 @@ namespace {
 
 Status mount_slot_volumes(Containers& containers, containers::ContainerSpec& spec) {
   if (!spec.has_slot_volumes()) return ok_status();
-  const Images::Found image = SHOAL_TRY(containers.images().find(spec.image()));
+  const Images::Found image = SHOAL_TRY(containers.images().find_for(spec));
   SHOAL_TRY(containers.table().ready());
   containers::ContainerSpec last;
   {

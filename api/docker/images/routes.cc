@@ -5,6 +5,7 @@
 #include "api/docker/images/builds.h"
 #include "api/docker/images/names.h"
 #include "api/docker/images/transfers.h"
+#include "api/docker/services/image_id_pin.h"
 #include "api/view/disk_usage_view.h"
 #include "api/view/image_view.h"
 
@@ -112,12 +113,14 @@ Status handle_distribution(Exchange& exchange) {
   images::ResolveImageRequest request;
   request.set_name(exchange.id());
   SHOAL_TRY(exchange.registry_auth(*request.mutable_auth()));
-  const auto image = exchange.call(rpc::kResolveImage, std::move(request));
+  request.set_for_service(resolves_only_for_services(exchange.header("User-Agent")));
+  auto image = exchange.call(rpc::kResolveImage, std::move(request));
   if (!image) {
     const Error& error = image.error();
     return error.code == ErrorClass::kUnauthenticated ? image_error(error)
                                                       : registry_failure(error);
   }
+  if (!image->id().empty()) image->set_digest(digest_for_image_id(image->id()));
   return exchange.respond(200, cli::distribution_document(*image));
 }
 

@@ -1,6 +1,9 @@
 // Creates, updates and removes services.
+#include <google/protobuf/util/message_differencer.h>
+
 #include "api/docker/cluster/on_manager.h"
 #include "api/docker/services/handlers.h"
+#include "api/docker/services/image_id_pin.h"
 #include "api/docker/services/network_directory.h"
 #include "api/docker/services/spec_merge.h"
 #include "api/view/spec_form.h"
@@ -8,6 +11,7 @@
 #include "model/settings/extensions.h"
 #include "model/settings/invalid_log_settings.h"
 #include "model/settings/spec_schema.h"
+#include "proto/images.pb.h"
 
 namespace shoal::api::docker::swarm_services {
 namespace {
@@ -23,6 +27,7 @@ struct SentSpec {
   services::DockerForm form;
   settings::TranslatedSpec translated;
   std::vector<std::string> warnings;
+  std::string image_id;  // if the client has just resolved the tag to a manager's image
 };
 
 // `stored` is null for a new service.
@@ -35,6 +40,12 @@ Result<SentSpec> read_sent_spec(Exchange& exchange, const services::ServiceSpec*
   if (stored != nullptr) {
     settings::keep_omitted_extensions(body, exchange.api_version(), cli::restore_spec(*stored),
                                       out.json);
+  }
+  Value* const container = member_of(member_of(&out.json, "TaskTemplate"), "ContainerSpec");
+  if (Value* const image = member_of(container, "Image")) {
+    std::string name = image->text();
+    out.image_id = take_image_id(name);
+    if (!out.image_id.empty()) *image = Value(name);
   }
   NetworkDirectory networks(exchange);
   SHOAL_TRY(networks.resolve_targets(member_of(&out.json, "Networks")));
@@ -57,6 +68,7 @@ Result<SentSpec> read_sent_spec(Exchange& exchange, const services::ServiceSpec*
 // Sets the members that the requests to create and to update a service have in common.
 template <typename Request>
 Status complete_request(const Exchange& exchange, SentSpec& sent, Request& request) {
+  if (!sent.image_id.empty()) request.mutable_spec()->mutable_task()->set_image_id(sent.image_id);
   if (!cli::remember_spec(sent.json, sent.form, *request.mutable_spec())) {
     sent.warnings.emplace_back(
         "the spec is too large to keep exactly as it was sent: inspect shows an equivalent one");
@@ -73,6 +85,25 @@ Status complete_request(const Exchange& exchange, SentSpec& sent, Request& reque
   credentials.set_password(auth.password());
   credentials.set_identity_token(auth.identity_token());
   return ok_status();
+}
+
+// A first pin replaces the tasks, so it waits while they stay the same and the tag has not moved.
+// Repeating a deployment after an upgrade or a migration thus restarts nothing.
+void postpone_first_pin(Exchange& exchange, const services::Service& stored, SentSpec& sent,
+                        services::TaskSpec& task) {
+  const services::TaskSpec& before = stored.spec().task();
+  if (sent.image_id.empty() || !before.image_id().empty()) return;
+  services::TaskSpec unpinned = task;
+  *unpinned.mutable_placement()->mutable_platforms() = before.placement().platforms();
+  if (!google::protobuf::util::MessageDifferencer::Equivalent(unpinned, before)) return;
+  images::ResolveImageRequest request;
+  request.set_name(task.image());
+  request.set_for_service(true);
+  const auto image = exchange.call(rpc::kResolveImage, std::move(request));
+  if (!image || image->id() != sent.image_id || image->tagged_at() > stored.created_at()) return;
+  task = before;
+  sent.image_id.clear();
+  settings::take_member(member_of(member_of(&sent.json, "TaskTemplate"), "Placement"), "Platforms");
 }
 
 // In Docker, a port that is taken and a secret that is missing make the spec invalid.
@@ -165,6 +196,7 @@ Status update_service(Exchange& exchange) {
     }
     SHOAL_TRY(check_identity(stored.spec(), sent.translated.spec));
     *request.mutable_spec() = SHOAL_TRY(spec_to_update(stored.spec(), std::move(sent.translated)));
+    postpone_first_pin(exchange, stored, sent, *request.mutable_spec()->mutable_task());
     sent.form.set_replaced_version(version);
     SHOAL_TRY(complete_request(exchange, sent, request));
   }

@@ -104,18 +104,19 @@ bool merge_settings(const settings::Table& table, Message& read, Message& sent, 
   return merge_changes(read, sent, stored);
 }
 
-// The digest and the platforms belong to the image.
+// The pin and the platforms belong to the image.
 void merge_image(services::TaskSpec& read, services::TaskSpec& sent, services::TaskSpec& stored) {
   services::Placement& placement = *sent.mutable_placement();
   // The docker client adds the tag "latest" in every update.
   if (cli::is_same_image(sent.image(), read.image())) sent.set_image(read.image());
   if (sent.image() != read.image()) {
     stored.clear_image_digest();
+    stored.clear_image_id();
     *stored.mutable_placement()->mutable_platforms() = placement.platforms();
     *read.mutable_placement()->mutable_platforms() = placement.platforms();
-  } else if (placement.platforms().empty() && sent.image().find('@') != std::string::npos) {
-    // `docker stack deploy` repeats the digest of an image that it does not resolve again, but not
-    // the platforms.
+  } else if (placement.platforms().empty() &&
+             (sent.image().contains('@') || !stored.image_id().empty())) {
+    // `docker stack deploy` does not repeat the platforms of an image that it does not resolve.
     *placement.mutable_platforms() = read.placement().platforms();
   }
 }

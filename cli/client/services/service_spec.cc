@@ -9,6 +9,7 @@ Result<settings::Warnings> apply_flags(const ServiceFlags& flags, services::Serv
   if (!flags.image.empty()) {
     task.set_image(flags.image);
     task.clear_image_digest();
+    task.clear_image_id();
     task.mutable_placement()->clear_platforms();
   }
   containers::ContainerSpec container = SHOAL_TRY(settings::container_of(task));

@@ -75,9 +75,10 @@ std::vector<std::string> changes_of(const ProjectHistory& history, const Release
 }  // namespace
 
 manager::ServiceCode code_of(const services::ServiceSpec& spec) {
-  return {
-      manager::changed_in({spec.labels().begin(), spec.labels().end()}),
-      manager::image_key(manager::pinned_image(spec.task().image(), spec.task().image_digest()))};
+  const services::TaskSpec& task = spec.task();
+  const std::string image = manager::pinned_image(task.image(), task.image_digest());
+  return {manager::changed_in({spec.labels().begin(), spec.labels().end()}),
+          manager::image_key(task.image_id().empty() ? image : task.image_id())};
 }
 
 bool is_deployed_for(const Deployed& deployed, const std::string& project) {

@@ -76,11 +76,8 @@ std::string differing_images_remedy(const services::Service& service,
            name + "`";
   }
   const std::string image = as_shell_word(service.spec().task().image());
-  return "Pin the service to one image. If the image is in a registry, run `shoal service update "
-         "--image " +
-         image + " " + name +
-         "`. Otherwise, run `shoal service update --image $(shoal image inspect -f '{{.Id}}' " +
-         image + ") " + name + "` on a manager that has the right image";
+  return "Pin the service to one image: run `shoal service update --image " + image + " " + name +
+         "` on a manager that has the right image, or on any manager if a registry has it";
 }
 
 Finding differing_images_finding(const services::Service& service,

@@ -184,6 +184,44 @@ class Services(SlotsTest):
             deploy("--with-registry-auth", "--resolve-image", when)
             self.assert_up_to_date("pinned_app", tasks)
 
+    def test_a_stack_is_pinned_to_the_image_that_the_manager_has(self):
+        def build(release):
+            self.lab.shoal("h1", "import", "-c", f"ENV RELEASE={release}",
+                           self.files / "busybox.tar", "localhost/built:1")
+            return self.docker("image", "inspect", "-f", "{{.Id}}",
+                               "localhost/built:1").stdout.strip()
+
+        def deploy(*flags):
+            return self.docker("stack", "deploy", "-c", "-", *flags, "built", input=json.dumps({
+                "version": "3.8", "services": {"app": {"image": "localhost/built:1",
+                                                       "deploy": {"replicas": 0}}}}))
+
+        def pin():
+            shown = self.lab.shoal("h1", "service", "inspect", "--pretty", "built_app").stdout
+            return shown.partition("Image ID:")[2].split()[0] if "Image ID:" in shown else None
+
+        build(0)
+        self.addCleanup(self.docker, "stack", "rm", "built")
+        deploy("--resolve-image", "never")
+        deploy()
+        self.assertIsNone(pin(), "a first pin waits until the tag or the tasks change")
+        first = build(1)
+        self.assertNotIn("could not be accessed", deploy().stderr)
+        task = self.inspect("built_app")["Spec"]["TaskTemplate"]
+        self.assertEqual((task["ContainerSpec"]["Image"], pin()), ("localhost/built:1", first))
+        second = build(2)
+        deploy("--resolve-image", "never")
+        self.docker("service", "update", "-d", "--label-add", "a=b", "built_app")
+        self.assertEqual(pin(), first)
+        deploy()
+        self.assertEqual(pin(), second)
+        self.docker("service", "rollback", "-d", "built_app")
+        self.assertEqual(pin(), first)
+        self.docker("service", "update", "-d", "--force", "built_app")
+        self.assertEqual(pin(), second)
+        other_client = self.api.request("GET", "/distribution/localhost/built:1/json")
+        self.assertNotEqual(other_client.status, 200)
+
     def test_jobs(self):
         self.create_with_client("batch", "--no-resolve-image", "--mode", "replicated-job",
                                 "--replicas", 2, "busybox", "true")

@@ -32,9 +32,35 @@ class Supply(SupplyTest):
     """h1 is the only manager."""
     HOSTS = 3
 
-    def test_an_image_that_only_the_manager_has_runs_on_every_node_and_follows_its_tag(self):
+    def test_a_crash_releases_no_build_and_a_rollback_returns_the_earlier_one(self):
+        def task():
+            return self.shoal("ps", "-q", "-f", "name=built.", host="h2").stdout.strip()
+
+        name, first = REPOSITORY + "built:1", self.load("built:1", "one")
+        self.create("built", name, on="h2")
+        self.expect_release("built", "one", "h2")
+        self.assertIn(first, self.shoal("service", "inspect", "--pretty", "built").stdout)
+        self.assertIn(f" {name} ", self.shoal("service", "ps", "built").stdout)
+        self.assertIn(f" {name} ", self.shoal("ps", host="h2").stdout)
+
+        self.load("built:1", "two")
+        crashed = task()
+        self.shoal("kill", crashed, host="h2")
+        wait_until(lambda: task() not in ("", crashed), "the task is replaced", TASK_SECONDS)
+        self.expect_release("built", "one", "h2")
+        self.shoal("service", "update", "-d", "--force", "built")
+        self.expect_release("built", "two", "h2")
+        self.shoal("service", "rollback", "-d", "built")
+        self.expect_release("built", "one", "h2")
+
+        self.shoal("rmi", "-f", name)
+        forced = self.shoal("service", "update", "-d", "--force", "built")
+        self.assertIn(f"stays pinned to the image {first}", forced.stderr)
+
+    def test_an_unpinned_service_follows_the_managers_tag_on_every_node(self):
         first = self.load("web", "one")
-        self.create("web", REPOSITORY + "web", "--mode", "global", "--update-parallelism", "0")
+        self.create("web", REPOSITORY + "web", "--mode", "global", "--update-parallelism", "0",
+                    "--no-resolve-image")
         self.expect_release("web", "one", *self.hosts)
 
         # A user's own image on h3 takes the place of the received one, and is never replaced.
@@ -55,15 +81,14 @@ class Supply(SupplyTest):
         self.create("shared", name, "--mode", "global")
         self.expect_release("shared", "built", *self.hosts)
 
-    def test_the_registrys_image_wins_over_one_that_only_a_worker_has(self):
+    def test_a_registrys_namesake_does_not_take_the_tag_of_a_workers_image(self):
         for host in self.hosts:
             name = Registry(self.lab, host, self.addCleanup).push(
                 f"docker-archive:{self.archive('y:1', 'pushed')}", "mixed:1")
         self.shoal("load", "-i", self.archive(name, "own"), host="h3")
-        own = self.shoal("image", "inspect", "-f", "{{.Id}}", name, host="h3").stdout.strip()
         self.create("mixed", name, "--mode", "global", "--no-resolve-image")
-        self.expect_release("mixed", "pushed", *self.hosts)
-        self.assertIn(own, self.shoal("images", "-q", "--no-trunc", host="h3").stdout)
+        self.expect_release("mixed", "pushed", "h1", "h2")
+        self.expect_release("mixed", "own", "h3")
 
     def test_a_service_that_is_pinned_to_an_id_keeps_its_image_through_prunes(self):
         old = self.load("app", "old")
@@ -112,7 +137,7 @@ class Supply(SupplyTest):
     def test_a_worker_gets_only_the_images_of_its_own_tasks(self):
         for name, host in (("mine", "h2"), ("theirs", "h3")):
             self.load(name, name)
-            self.create(name, REPOSITORY + name, on=host)
+            self.create(name, REPOSITORY + name, "--no-resolve-image", on=host)
         self.expect_release("mine", "mine", "h2")
 
         def key(name):
@@ -154,7 +179,7 @@ class Supply(SupplyTest):
         self.addCleanup(self.lab.on, "h3", "umount", "/etc/containers")
         image = self.load("unsigned", "unsigned")
         for name, reference in (("by-id", image), ("by-tag", REPOSITORY + "unsigned")):
-            self.create(name, reference, on="h3")
+            self.create(name, reference, "--no-resolve-image", on="h3")
         for name in ("by-id", "by-tag"):
             self.expect_error(name, "trust policy forbids the image")
         self.assertNotIn(image, self.image_ids("h3"))
@@ -195,7 +220,7 @@ class Supply(SupplyTest):
         registry.stdout.readline()
         self.load("silent", "silent")
         self.shoal("tag", REPOSITORY + "silent", "127.0.0.1:5001/silent")
-        self.create("silent", "127.0.0.1:5001/silent", on="h2")
+        self.create("silent", "127.0.0.1:5001/silent", "--no-resolve-image", on="h2")
         self.expect_release("silent", "silent", "h2", seconds=60)
 
     @slow
@@ -263,7 +288,9 @@ class Managers(SupplyTest):
         by_id = self.load("pinned", "pinned", host="h2")
         self.load("tagged", "first", host="h2")
         self.create("pinned", by_id, "--replicas", "0", on="h4")
-        self.create("tagged", REPOSITORY + "tagged", on="h1", host="h2")
+        self.create("tagged", REPOSITORY + "tagged", "--no-resolve-image", on="h1", host="h2")
+        self.create("remote", REPOSITORY + "pinned", "--replicas", "0")
+        self.assertIn(by_id, self.shoal("service", "inspect", "--pretty", "remote").stdout)
         self.expect_release("tagged", "first", "h1")
         moved = self.load("tagged", "moved", host="h2")
         for host in ("h1", "h3"):
