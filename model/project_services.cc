@@ -29,4 +29,24 @@ Duration update_grace(const Service& service) {
   return std::chrono::seconds(leading_number<uint16_t>(text).value_or(0));
 }
 
+bool replaces_stopped_tasks(const ServiceSpec& spec) {
+  return spec.task.restart.condition != RestartCondition::kNone ||
+         spec.labels.contains(kResumeLabel);
+}
+
+bool is_non_server(const Labels& service_labels) {
+  const auto label = service_labels.find(kServerLabel);
+  return label != service_labels.end() && label->second == "false";
+}
+
+bool may_be_unhealthy(const Service& service, const Task& task) {
+  if (!is_non_server(service.spec.labels)) return false;
+  const UpdateStatus& update = service.update;
+  const bool updates =
+      update.state == UpdateState::kUpdating || update.state == UpdateState::kRollingBack;
+  const bool is_new =
+      task.created_at >= update.started_at || task.status.state < TaskState::kRunning;
+  return service.is_job() || !updates || task.revision != service.revision || !is_new;
+}
+
 }  // namespace shoal::manager

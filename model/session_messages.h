@@ -67,6 +67,7 @@ struct AssignedTask {
   std::vector<std::string> existing_paths;
   // The task is not stopped for failing its health check before it has been healthy once.
   bool may_recover = false;
+  bool may_be_unhealthy = false;         // It is not stopped for failing its health check at all.
   std::vector<CopyOrder> copy_orders{};  // only until the task runs
   // The task's anonymous volumes belong to its slot (slot_volumes.h). Only then are the next two
   // members set.

@@ -43,7 +43,8 @@ shoal_library(worker_network SHELL FOLDERS .
 shoal_library(worker_runtime_core PURE
   SOURCES tasks/hang_detector.cc tasks/hang_policy.cc tasks/pull_backoff.cc tasks/task_core.cc
           tasks/image_fetches.cc tasks/own_withdrawals.cc tasks/unknown_tasks.cc
-          tasks/task_messages.cc tasks/task_storage.cc supply/supply_rules.cc
+          tasks/task_messages.cc tasks/task_storage.cc tasks/unhealthy_tasks.cc
+          supply/supply_rules.cc
   DEPS containers_core worker_network_core)
 shoal_library(worker_runtime SHELL FOLDERS assembly supply tasks
   DEPS containers_engine worker_network worker_runtime_core)

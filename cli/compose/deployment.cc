@@ -35,12 +35,11 @@ void describe_state(const ListedTask& task, bool replaced, bool checked, WallTim
   };
   const TaskState state = task_state(task);
   if (has_process(task) && !is_to_run(task)) return set("running", "Up " + age + " (stopping)");
+  if (manager::runs_unhealthy(state, manager::wire::reason_of(status))) {
+    return set("running", "Up " + age + " (unhealthy)", "unhealthy");
+  }
   if (state == TaskState::kRunning) {
     return set("running", "Up " + age + (checked ? " (healthy)" : ""), checked ? "healthy" : "");
-  }
-  if (state == TaskState::kStarting &&
-      manager::wire::reason_of(status) == manager::TaskReason::kRecovering) {
-    return set("running", "Up " + age + " (unhealthy)", "unhealthy");
   }
   if (state == TaskState::kStarting && !waits_for_storage(task)) {
     return set("running", "Up " + age + " (health: starting)", "starting");

@@ -37,12 +37,11 @@ Result<bool> task_has_reached(Goal goal, const ListedTask& task, Duration waited
   const services::TaskStatus& status = task.task().status();
   const TaskState state = task_state(task);
   if (state == TaskState::kComplete) return true;
-  if (state == TaskState::kRunning) return goal != Goal::kCompleted;
-  if (goal == Goal::kStarted && status.exit_code() > 0) return true;
-  const bool recovers = manager::wire::reason_of(status) == manager::TaskReason::kRecovering;
-  if (recovers && goal != Goal::kStarted) {
+  if (goal == Goal::kHealthy && manager::runs_unhealthy(state, manager::wire::reason_of(status))) {
     return conflict(format("task {} is {}", task_name(task), status.message()));
   }
+  if (state == TaskState::kRunning) return goal != Goal::kCompleted;
+  if (goal == Goal::kStarted && status.exit_code() > 0) return true;
   const bool blocked = state == TaskState::kPending || waits_for_storage(task);
   if (state > TaskState::kRunning || (blocked && waited > kPlacementTimeout)) {
     return conflict(format("task {} is in the state {}: {}", task_name(task),

@@ -118,6 +118,7 @@ void Dispatcher::note_change(const Change& change, Instant now) {
     tell_node_of(*task);
   } else if (const auto* service = std::get_if<Service>(&change.object)) {
     resend_credentials(*service);
+    resend_health_rules(*service);
     adopt_volumes(*service);
     recovery_reports_.review();
   }

@@ -419,6 +419,7 @@ class Dispatcher {
   std::vector<BackendEdit> unshared_backends(const Session& session) const;
   void follow_recovery(const std::vector<Change>& changes);
   void resend_credentials(const Service& service);
+  void resend_health_rules(const Service& service);
   // Tells the node of a task that has become a sole replica to report its anonymous volumes.
   void adopt_volumes(const Service& service);
   AssignedTask assigned(const Task& task) const;

@@ -44,7 +44,9 @@ bool is_backend(const Store& store, const Task& task) {
 }
 
 bool awaits_health(const Store& store, const Task& task) {
-  return task.status.state == TaskState::kStarting && task.status.reason == TaskReason::kNone &&
+  const TaskReason reason = task.status.reason;
+  return task.status.state == TaskState::kStarting &&
+         (reason == TaskReason::kNone || reason == TaskReason::kUnhealthy) &&
          !is_stopping(task.status) && !is_leaving(store, task);
 }
 

@@ -8,6 +8,7 @@
 #include "manager/dispatcher/dispatcher.h"
 #include "manager/store/revocable.h"
 #include "model/project_data.h"
+#include "model/project_services.h"
 #include "model/registry.h"
 #include "model/rules/rules.h"
 #include "model/task_conditions.h"
@@ -173,6 +174,17 @@ void Dispatcher::resend_credentials(const Service& service) {
   }
 }
 
+// The labels and the state of an update decide whether a node stops an unhealthy task. An update
+// changes its service often, so the tasks that already run are sent again only at its end.
+void Dispatcher::resend_health_rules(const Service& service) {
+  if (!is_of_project(service.spec.labels) || service.is_job()) return;
+  const UpdateState state = service.update.state;
+  const bool updates = state == UpdateState::kUpdating || state == UpdateState::kRollingBack;
+  for (const Task* task : store_.tasks_of(service.id)) {
+    if (updates ? task->status.state < TaskState::kRunning : !task->is_over()) tell_node_of(*task);
+  }
+}
+
 void Dispatcher::adopt_volumes(const Service& service) {
   if (!control::slots_keep_volumes(store_, service)) return;
   for (const Task* task : store_.tasks_of(service.id)) {
@@ -237,6 +249,7 @@ AssignedTask Dispatcher::assigned(const Task& task) const {
   if (summarize_) out.copy_orders = control::orders_for_task(store_, *service, task, summarize_);
   out.may_recover =
       task.status.state < TaskState::kRunning && summarize_ && may_recover(*service, summarize_);
+  out.may_be_unhealthy = may_be_unhealthy(*service, task);
   return out;
 }
 

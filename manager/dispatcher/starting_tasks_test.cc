@@ -3,6 +3,7 @@
 
 #include "manager/dispatcher/services_fixture.h"
 #include "model/container/project.h"
+#include "model/project_services.h"
 
 namespace shoal::manager {
 namespace {
@@ -58,6 +59,21 @@ TEST_F(StartingTasksTest, AProjectUsesThemOnlyWhileNoTaskIsHealthy) {
   follow('b');
   advance(std::chrono::milliseconds(200));
   EXPECT_EQ(may_stop(second), true);
+}
+
+TEST_F(StartingTasksTest, ANodeLearnsThatItsRunningTaskMayNowBeUnhealthy) {
+  const ServiceId service = create_in_stack(true);
+  run_one(service, 'a');
+  ServiceSpec changed = store_.service(service)->spec;
+  changed.labels[kServerLabel] = "false";
+  clear();
+  run(UpdateService{service, 0, changed, false});
+  advance(std::chrono::milliseconds(200));
+  bool learned = false;
+  for (const Assignments& one : told<Assignments>('a')) {
+    for (const AssignedTask& task : one.tasks) learned = task.may_be_unhealthy;
+  }
+  EXPECT_TRUE(learned);
 }
 
 }  // namespace

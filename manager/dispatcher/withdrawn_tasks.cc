@@ -5,15 +5,25 @@
 
 #include "manager/dispatcher/task_reports.h"
 #include "manager/store/revocable.h"
+#include "model/project_services.h"
 #include "model/task_conditions.h"
 
 namespace shoal::manager {
 namespace {
 
 bool proves_end(const Withdrawal& withdrawal, const Service& service) {
+  // Only the node's own report tells a shutdown or a reboot from a failure, which may be final.
+  const bool may_be_interrupted =
+      withdrawal.kind == Withdrawal::Kind::kFailed &&
+      (withdrawal.exit_code == 0 || may_have_been_killed(withdrawal.exit_code));
+  const Restart& policy = service.spec.task.restart;
+  const bool may_be_final =
+      policy.condition == RestartCondition::kNone || policy.most_attempts != 0;
+  if (may_be_interrupted && may_be_final && service.spec.labels.contains(kResumeLabel)) {
+    return false;
+  }
   if (withdrawal.kind != Withdrawal::Kind::kLost) return withdrawal.has_ended();
-  return withdrawal.confirmed && !service.is_job() &&
-         service.spec.task.restart.condition == RestartCondition::kAny;
+  return withdrawal.confirmed && !service.is_job() && policy.condition == RestartCondition::kAny;
 }
 
 TaskStatus withdrawn_end(const Task& task, const Withdrawal& withdrawal) {

@@ -2,6 +2,7 @@
 
 #include "manager/orchestrator/handover_fixture.h"
 #include "model/node_conditions.h"
+#include "model/project_services.h"
 
 namespace shoal::manager {
 namespace {
@@ -66,6 +67,15 @@ TEST_F(WithdrawnTasksTest, OnlyAnEndCountsAfterAFailedProbeAndNotWithLastingStor
 TEST_F(WithdrawnTasksTest, ALostTaskEndsIfItsExitCodeDoesNotMatter) {
   start({"h3"});
   EXPECT_EQ(hear(Said::kLost), TaskState::kFailed);
+}
+
+TEST_F(WithdrawnTasksTest, AnEndThatMayBeAShutdownIsNotTakenForAFinalFailure) {
+  web_.labels[kResumeLabel] = "true";
+  web_.task.restart.condition = RestartCondition::kNone;
+  start({"h3"});
+  cut_off();
+  EXPECT_EQ(hear(Said::kFailed), TaskState::kRunning);
+  EXPECT_EQ(hear(Said::kCompleted), TaskState::kComplete);
 }
 
 TEST_F(WithdrawnTasksTest, ALostJobMayHaveCompleted) {

@@ -6,6 +6,7 @@
 #include <set>
 
 #include "manager/orchestrator/restart_policy.h"
+#include "model/project_services.h"
 
 namespace shoal::manager {
 namespace {
@@ -51,7 +52,7 @@ Move state_of_move(const Service& service, const Slot& slot, WallTime since, Wal
 
 bool drains_late(const Service& service) {
   return service.spec.mode == ServiceMode::kReplicated && !stops_first(service) &&
-         service.spec.task.restart.condition != RestartCondition::kNone;
+         replaces_stopped_tasks(service.spec);
 }
 
 void plan_drain(const Service& service, const Surroundings& around, const Slots& slots,

@@ -160,7 +160,9 @@ void set_up_slots(const Service& service, const Surroundings& around, SlotFinder
     if (weight != around.parked.weights.end()) slot.weight = weight->second;
     if (slot.lost && !service.is_global()) plan.lost_slots.insert(key.first);
     // A node that was down has reported that the successor is not needed.
-    if (is_done(service, slot)) withdraw_unstarted(plan, slot, slot.fresh);
+    if (is_done(service, slot) || resumes_in_vain(service, slot)) {
+      withdraw_unstarted(plan, slot, slot.fresh);
+    }
     if (found.unstopped.contains(key)) slot.unstopped = found.unstopped.at(key);
     if (around.one_writer && found.occupied.contains(key)) slot.leaves = true;
     if (slot.ready == nullptr) continue;

@@ -73,7 +73,7 @@ bool is_excused(const Service& service, const Task& task) {
   const Restart& policy = service.spec.task.restart;
   return grace != Duration() && task.status.at < service.update.started_at + grace &&
          is_of_update(service, task) && task.status.state != TaskState::kRejected &&
-         !has_succeeded(service, task) && policy.condition != RestartCondition::kNone &&
+         !has_succeeded(service, task) && may_restart(service, task) &&
          (policy.most_attempts == 0 || task.attempt < policy.most_attempts);
 }
 

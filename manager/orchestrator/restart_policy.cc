@@ -39,6 +39,11 @@ bool restarts_promptly(const Service& service, const TaskStatus& ended) {
          ended.running_at != WallTime() && ended.at - ended.running_at >= std::chrono::seconds(10);
 }
 
+Duration delay_after(const Service& service, const Slot& slot, const Task& last) {
+  if (restarts_promptly(service, last.status)) return {};
+  return restart_delay(service.spec.task.restart, slot, last);
+}
+
 // A task that never ran was started no later than it ended.
 WallTime earliest_restart(const Task& ended) {
   const TaskStatus& status = ended.status;
@@ -146,6 +151,19 @@ bool has_used_default_retries(const Service& service, const Task& last) {
 
 }  // namespace
 
+bool may_restart(const Service& service, const Task& task) {
+  if (service.spec.task.restart.condition != RestartCondition::kNone) return true;
+  return service.spec.labels.contains(kResumeLabel) &&
+         is_resumed(task.status.state, task.status.reason, task.attempt);
+}
+
+bool resumes_in_vain(const Service& service, const Slot& slot) {
+  const size_t count = slot.tasks.size();
+  if (count < 2 || slot.tasks.back() != slot.fresh || slot.fresh->attempt == 0) return false;
+  const Task& before = *slot.tasks[count - 2];
+  return before.is_over() && before.revision == service.revision && !may_restart(service, before);
+}
+
 std::optional<NextStart> next_start(const Service& service, const Slot& slot, WallTime now) {
   const Task* last = last_to_end(service, slot);
   if (last == nullptr || ended_before_start(service, *last)) return NextStart();
@@ -168,7 +186,14 @@ std::optional<NextStart> next_start(const Service& service, const Slot& slot, Wa
     const bool updates = is_under_way(service.update) || last->status.at <= service.updated_at;
     return NextStart{updates ? WallTime() : after(policy.delay), 0};
   }
-  if (policy.condition == RestartCondition::kNone) return std::nullopt;
+  if (!may_restart(service, *last)) return std::nullopt;
+  if (policy.condition == RestartCondition::kNone) {
+    return NextStart{after(delay_after(service, slot, *last)), last->attempt + 1};
+  }
+  if (service.spec.labels.contains(kResumeLabel) &&
+      was_interrupted(last->status.state, last->status.reason)) {
+    return NextStart{after(delay_after(service, slot, *last)), last->attempt};
+  }
   const bool on_failure = policy.condition == RestartCondition::kOnFailure || service.is_job();
   if (on_failure && last->status.state == TaskState::kComplete) return std::nullopt;
   if (has_used_default_retries(service, *last)) return std::nullopt;
@@ -178,8 +203,7 @@ std::optional<NextStart> next_start(const Service& service, const Slot& slot, Wa
   }
   // A global service that returns to a node uses up no attempt.
   const bool counts = exited || !service.is_global();
-  const bool prompt = restarts_promptly(service, last->status);
-  return NextStart{after(prompt ? Duration() : restart_delay(policy, slot, *last)),
+  return NextStart{after(delay_after(service, slot, *last)),
                    counts ? last->attempt + 1 : last->attempt};
 }
 

@@ -4,7 +4,8 @@
 //
 // The policy covers tasks that exited and tasks that were evicted, because their node was drained,
 // went down or stopped matching a constraint. The policy does not cover tasks that an update stops,
-// nor tasks that a hung node gave up.
+// nor tasks that a hung node gave up. With kResumeLabel (model/project_services.h), it covers only
+// tasks that exited.
 #pragma once
 
 #include <cstdint>
@@ -22,6 +23,12 @@ struct NextStart {
   WallTime at;           // the earliest time; 0: immediately
   uint32_t attempt = 0;  // the new task's Task::attempt
 };
+
+// Returns false if the restart condition `none` forbids a successor to the task.
+bool may_restart(const Service& service, const Task& task);
+
+// Returns true if the slot's next task resumes one that has since turned out to have exited.
+bool resumes_in_vain(const Service& service, const Slot& slot);
 
 // Returns nothing if the restart policy forbids another task of the service's current revision.
 std::optional<NextStart> next_start(const Service& service, const Slot& slot, WallTime now);

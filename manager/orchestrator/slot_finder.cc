@@ -3,6 +3,7 @@
 #include <optional>
 
 #include "manager/orchestrator/plan_moves.h"
+#include "model/project_services.h"
 
 namespace shoal::manager {
 
@@ -64,7 +65,7 @@ bool SlotFinder::is_stuck(const Task& task) {
   if (is_serving(task.status) || service_.is_job() || !answers(task)) return false;
   // The stop counts as a restart, so a task that may yet start must not use up the last attempt.
   const Restart& policy = service_.spec.task.restart;
-  const bool restarts = policy.condition != RestartCondition::kNone &&
+  const bool restarts = replaces_stopped_tasks(service_.spec) &&
                         (policy.most_attempts == 0 || is_stopping(task.status));
   return restarts && is_overdue(task) && can_be_left_behind(service_, around_, task);
 }

@@ -73,6 +73,7 @@ dispatch::AssignedTask to_wire(const AssignedTask& task) {
   out.set_stop(task.stop);
   out.set_wait(task.wait);
   out.set_may_recover(task.may_recover);
+  out.set_may_be_unhealthy(task.may_be_unhealthy);
   for (const CopyOrder& order : task.copy_orders) {
     dispatch::CopyOrder& added = *out.add_copy_orders();
     added.set_name(order.name);
@@ -100,6 +101,7 @@ Result<AssignedTask> from_wire(const dispatch::AssignedTask& task) {
   out.stop = task.stop();
   out.wait = task.wait();
   out.may_recover = task.may_recover();
+  out.may_be_unhealthy = task.may_be_unhealthy();
   for (const dispatch::CopyOrder& order : task.copy_orders()) {
     // An unknown kind changes no files, and accepts no outdated copy.
     const auto kind = dispatch::CopyOrder::Kind_IsValid(order.kind())

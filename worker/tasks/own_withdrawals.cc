@@ -51,7 +51,8 @@ void OwnWithdrawals::changed(const TaskId& task, const TaskContainer& container,
   } else if (container.state == TaskContainer::State::kEnded) {
     const bool completed = container.exit_code == 0 && !container.stopped;
     if (ran || is_new) set(task, {completed ? kCompleted : kFailed, container.exit_code}, now);
-  } else if (runs && container.health == TaskContainer::Health::kUnhealthy) {
+  } else if (runs && container.health == TaskContainer::Health::kUnhealthy &&
+             !container.serves_unhealthy) {
     set(task, {kDoubtful}, now);
   } else if (entries_.contains(task)) {
     set(task, {kRevoked}, now);

@@ -57,6 +57,12 @@ TEST_F(OwnWithdrawalsTest, AnUnhealthyTaskHasNotEndedUntilItExits) {
   EXPECT_EQ(said(), Said::kFailed);
 }
 
+TEST_F(OwnWithdrawalsTest, ATaskThatServesWhileUnhealthyKeepsItsTraffic) {
+  own.changed(id, {.state = State::kRuns, .health = Health::kUnhealthy, .serves_unhealthy = true},
+              now);
+  EXPECT_EQ(said(), std::nullopt);
+}
+
 TEST_F(OwnWithdrawalsTest, OnlyATaskThatRanIsLostWithItsNamespace) {
   see(State::kMade);
   own.namespace_gone(id, now);
@@ -106,6 +112,23 @@ TEST_F(UnseenTaskTest, ItHasFailedAfterAReboot) {
   core_.set_rebooted(now_);
   inherit();
   EXPECT_EQ(status_after(TaskCore::kPresumeAfter).state, TaskState::kFailed);
+}
+
+TEST_F(TaskCoreTest, OnlyAnExitCodeThatARebootHasLostIsBlamedOnIt) {
+  core_.set_rebooted(now_);
+  assign({task('a', TaskState::kRunning), task('b', TaskState::kRunning), task('c')});
+  look({{id_of('a'), {"a", State::kEnded, Health::kUnchecked, 255}},
+        {id_of('b'), {"b", State::kEnded, Health::kUnchecked, 1}},
+        {id_of('c'), {"c", State::kMade}}});
+  const TaskStep start = take(Kind::kStart);
+  change('c', State::kEnded, Health::kUnchecked, 255);
+  core_.done(start, {""}, at());
+  const auto reports = told();
+  ASSERT_EQ(reports.size(), 3U);
+  for (const manager::TaskReport& each : reports) {
+    EXPECT_EQ(each.status.state, TaskState::kFailed);
+    EXPECT_EQ(each.status.reason == manager::TaskReason::kRebooted, each.id == id_of('a'));
+  }
 }
 
 TEST_F(UnseenTaskTest, AnAbsentContainerdIsAwaitedFromTheDaemonsStart) {

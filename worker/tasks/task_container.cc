@@ -189,6 +189,8 @@ Result<containers::ContainerSpec> container_of_task(const AssignedTask& task,
     const auto label = task.service_labels.find(key);
     if (label != task.service_labels.end()) labels.insert({label->first, label->second});
   }
+  // A node withdraws an unhealthy task without its assignments, so the container has to tell.
+  if (manager::is_non_server(task.service_labels)) labels[manager::kServerLabel] = "false";
   spec.clear_slot_volumes();
   if (task.keeps_volumes) {
     containers::SlotVolumes& volumes = *spec.mutable_slot_volumes();
@@ -214,6 +216,7 @@ std::optional<std::pair<TaskId, TaskContainer>> task_of(const ContainerNews& new
   out.failed_check = failed_check_of(status);
   out.oom_killed = status.oom_killed();
   out.stopped = status.stopped();
+  out.serves_unhealthy = labels.contains(manager::kServerLabel);
   if (out.health == TaskContainer::Health::kStarting) {
     out.unready =
         why_unready(news.container.spec().health(), status.failing_streak(), out.failed_check);

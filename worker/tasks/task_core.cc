@@ -66,6 +66,7 @@ void TaskCore::take(const AssignedTask& task, bool complete, Moment at) {
   held.wanted = task.task.desired <= TaskState::kRunning;
   held.held_back = task.task.desired == TaskState::kReady || task.wait;
   held.may_recover = task.may_recover;
+  held.may_be_unhealthy = task.may_be_unhealthy;
   held.keeps_volumes = task.keeps_volumes;
   // A new leader asks anew who still sends to it; it is on its way out all the same.
   held.may_stop = held.may_stop || (task.stop && !held.wanted);
@@ -204,7 +205,8 @@ void TaskCore::presume_without_containerd(Moment at) {
     doubt(id, held, at);
     if (!ended || is_over(held.status) || held.status.container.empty()) continue;
     held.status.exit_code = lifecycle::kLostExitCode;
-    become(id, held, held.wanted ? TaskState::kFailed : TaskState::kShutdown, kEndedByReboot, at);
+    become(id, held, held.wanted ? TaskState::kFailed : TaskState::kShutdown, kEndedByReboot, at,
+           TaskReason::kRebooted);
   }
 }
 
@@ -357,7 +359,7 @@ void TaskCore::begin(const TaskId& id, Held& held, Moment at) {
     return become(id, held, TaskState::kFailed,
                   "the task's container is gone or unreadable: it was removed manually, or its "
                   "record in containerd is lost or damaged",
-                  at);
+                  at, predates_boot(held) ? TaskReason::kRebooted : TaskReason::kNone);
   }
   if (host_stopping_) return;
   if (hang_.holds(held.inherited)) return become(id, held, TaskState::kPreparing, kHeldByHang, at);
@@ -376,7 +378,7 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
     const int32_t code = held.container->exit_code;
     held.status.exit_code = code;
     if (held.fault) {
-      become(id, held, TaskState::kFailed, held.fault->message, at);
+      become(id, held, TaskState::kFailed, held.fault->message, at, TaskReason::kUnhealthy);
       // An update's monitor counts until the failure, however long the container takes to stop.
       held.status.at = held.fault->at;
       return;
@@ -384,6 +386,10 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
     if (held.may_stop || !held.wanted) return become(id, held, TaskState::kShutdown, "", at);
     if (host_stopping_ || held.interrupted) {
       return become(id, held, TaskState::kShutdown, "stopped by a shutdown of the host", at);
+    }
+    if (predates_boot(held) && manager::may_have_been_killed(code)) {
+      const std::string why = "exit code " + std::to_string(code) + ": the host rebooted";
+      return become(id, held, TaskState::kFailed, why, at, TaskReason::kRebooted);
     }
     if (code == 0) return become(id, held, TaskState::kComplete, "", at);
     return become(id, held, TaskState::kFailed, why_failed(id, *held.container), at);
@@ -399,6 +405,7 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
     }
     if (hang_.holds(held.inherited)) return become(id, held, TaskState::kReady, kHeldByHang, at);
     if (held.status.state < TaskState::kStarting) become(id, held, TaskState::kStarting, "", at);
+    held.started = true;
     return step(id, held, Kind::kStart);
   }
   if (host_stopping_) return;  // A health check may fail while the container stops.
@@ -407,28 +414,11 @@ void TaskCore::go_on(const TaskId& id, Held& held, Moment at) {
     return;
   }
   if (held.may_stop || held.fault) return step(id, held, Kind::kStop);
-  if (held.container->health == Health::kUnhealthy) {
-    if (!held.may_recover || held.status.state >= TaskState::kRunning) {
-      return stop_unhealthy(id, held, at);
-    }
-    const std::string why = "unhealthy: health check has never passed" +
-                            held.container->failed_check + ": the task is left to recover";
-    return become(id, held, TaskState::kStarting, why, at, TaskReason::kRecovering);
-  }
+  if (held.container->health == Health::kUnhealthy) return handle_unhealthy(id, held, at);
   if (held.lost) return doubt(id, held, at);
   const bool starts = held.container->health == Health::kStarting;
   if (!starts) return become(id, held, TaskState::kRunning, "", at);
   become(id, held, TaskState::kStarting, held.container->unready, at);
-}
-
-// The first report takes the task out of load balancing. The failure follows when it has exited.
-void TaskCore::stop_unhealthy(const TaskId& id, Held& held, Moment at) {
-  const std::string why = "unhealthy: health check is failing" + held.container->failed_check +
-                          ": test the command in a container, or increase --health-start-period";
-  held.fault = TaskStatus{TaskState::kFailed, at.wall, {}, why};
-  held.status.exit_code = manager::kStoppingExitCode;
-  become(id, held, std::max(held.status.state, TaskState::kStarting), why, at);
-  step(id, held, Kind::kStop);
 }
 
 void TaskCore::step(const TaskId& id, Held& held, Kind kind) {

@@ -21,7 +21,8 @@
 //     session too. A state that is soon left is not told at all.
 //   - A task is reported as over only when its container has exited, because the managers then
 //     start its replacement. An unhealthy one is reported as stopping first (task_conditions.h).
-//   - A task that may recover is not stopped as unhealthy before it has been healthy once.
+//   - A task that may recover is not stopped as unhealthy before it has been healthy once. One
+//     that may be unhealthy is never stopped for that.
 //   - A task does not start while an outgoing container of its slot runs on this node, or one with
 //     mounts that the managers do not know, as after a restore.
 //   - A start that would open storage twice (writer_rules.h) is repeated, and the task says why.
@@ -77,6 +78,7 @@ struct TaskContainer {
   std::vector<manager::ServicePort> ports;  // on its host
   manager::Labels anonymous_volumes{};      // as in TaskStatus, even if its slot does not keep them
   std::vector<std::string> shared_paths{};  // as in TaskStatus, for any service
+  bool serves_unhealthy = false;            // A failing health check does not withdraw it.
 };
 
 struct TaskStep {
@@ -173,12 +175,14 @@ class TaskCore {
     bool held_back = false;  // Its desired state is ready, so it must not start yet.
     bool may_stop = false;
     bool may_recover = false;  // as in AssignedTask
+    bool may_be_unhealthy = false;
     bool keeps_volumes = false;
     Instant stop_at{INT64_MIN};
     bool drained = false;      // No node sends it new connections.
     bool interrupted = false;  // Its container was stopped before this daemon started.
     bool inherited = false;    // An earlier daemon may have had it.
     bool may_run = false;      // A start has ended, or an earlier daemon may have begun one.
+    bool started = false;      // This daemon has asked for its start.
     bool lost = false;
     bool has_image = false;
     bool finding = false;  // a step kFind is under way
@@ -204,7 +208,12 @@ class TaskCore {
   void reject(const TaskId& id, Held& held, const Error& error, Moment at);
   void begin(const TaskId& id, Held& held, Moment at);
   void go_on(const TaskId& id, Held& held, Moment at);
+  void handle_unhealthy(const TaskId& id, Held& held, Moment at);
   void stop_unhealthy(const TaskId& id, Held& held, Moment at);
+  // Returns true if the task's process can only have run before the host's boot.
+  bool predates_boot(const Held& held) const {
+    return boot_grace_end_ && held.inherited && !held.started;
+  }
   // Returns a task whose container must exit before that of `held` starts, or null.
   const TaskId* blocker_of(const Held& held) const;
   // Reports the anonymous volumes that belong to the slot, and keeps them from being deleted.

@@ -44,6 +44,25 @@ TEST_F(TaskCoreTest, ATaskThatMayRecoverIsStoppedOnlyAfterItWasHealthy) {
   take(Kind::kStop);
 }
 
+TEST_F(TaskCoreTest, ATaskThatMayBeUnhealthyRunsOnAndSaysSo) {
+  AssignedTask busy = task('a', TaskState::kStarting);
+  busy.may_be_unhealthy = true;
+  assign({busy});
+  look({{id_of('a'), {"a", State::kRuns, Health::kUnhealthy}}});
+  const auto says = [this](TaskState expected, manager::TaskReason reason) {
+    const auto reports = told();
+    return core_.take_steps().empty() && reports.size() == 1 &&
+           reports[0].status.state == expected && reports[0].status.reason == reason;
+  };
+  EXPECT_TRUE(says(TaskState::kStarting, manager::TaskReason::kUnhealthy));
+  change('a', State::kRuns, Health::kHealthy);
+  EXPECT_TRUE(says(TaskState::kRunning, manager::TaskReason::kNone));
+  change('a', State::kRuns, Health::kUnhealthy);
+  EXPECT_TRUE(says(TaskState::kRunning, manager::TaskReason::kUnhealthy));
+  change('a', State::kEnded, Health::kUnchecked, 1);
+  EXPECT_TRUE(says(TaskState::kFailed, manager::TaskReason::kNone));
+}
+
 TEST_F(TaskCoreTest, ARestartedDaemonGoesOnStoppingAnUnhealthyTask) {
   AssignedTask sick = task('a', TaskState::kRunning);
   sick.task.status.exit_code = manager::kStoppingExitCode;

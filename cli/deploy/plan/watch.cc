@@ -4,6 +4,7 @@
 
 #include "api/view/service_view.h"
 #include "base/types/format.h"
+#include "model/project_services.h"
 #include "model/restart_loop.h"
 #include "model/services.h"
 #include "model/settings/service_codecs.h"
@@ -41,8 +42,14 @@ TaskState state_of(const ListedTask& task) {
 
 bool has_ended(const ListedTask& task) { return state_of(task) > TaskState::kRunning; }
 
+manager::TaskReason reason_of(const ListedTask& task) {
+  return manager::wire::reason_of(task.task().status());
+}
+
+// The task has never been healthy, and its node leaves it running.
 bool is_recovering(const ListedTask& task) {
-  return manager::wire::reason_of(task.task().status()) == manager::TaskReason::kRecovering;
+  return state_of(task) == TaskState::kStarting &&
+         manager::runs_unhealthy(state_of(task), reason_of(task));
 }
 
 Duration run_time(const ListedTask& task) {
@@ -136,7 +143,7 @@ std::string describe_wait(const ListedTask& task, bool is_job) {
     case TaskState::kPreparing:
       return "getting the image on " + task.node();
     case TaskState::kStarting:
-      if (manager::wire::reason_of(task.task().status()) == manager::TaskReason::kStorageInUse) {
+      if (reason_of(task) == manager::TaskReason::kStorageInUse) {
         return task.node() + ": " + task.task().status().message();
       }
       return is_job ? "" : "waiting for the health check on " + task.node();
@@ -164,6 +171,9 @@ const ListedTask* abandoned_task(const Observation& seen) {
         state_of(*task) == TaskState::kComplete && !restarts_always(seen.state.service());
     const bool last_attempt =
         policy.most_attempts() != 0 && task->task().attempt() >= policy.most_attempts();
+    const bool resumes = seen.state.service().spec().labels().contains(manager::kResumeLabel) &&
+                         manager::was_interrupted(state_of(*task), reason_of(*task));
+    if (resumes) continue;
     if (has_ended(*task) && !succeeded && (policy.condition() == Restart::NONE || last_attempt)) {
       return task;
     }
@@ -333,7 +343,7 @@ std::optional<Watch::Verdict> Watch::find_failure(const Observation& seen, bool 
   for (const ListedTask& task : seen.tasks) {
     // Such a task is never replaced, so it would not count as a failure.
     const Duration patience = options_.expects_failures ? kExpectedFailingTime : kFailingTime;
-    if (is_recovering(task) && now - recovering_since_ > patience) {
+    if (is_recovering(task) && !settings::is_job(spec) && now - recovering_since_ > patience) {
       return Verdict{State::kFailed, "is unhealthy", task};
     }
     const auto since = pending_since_.find(task.task().id());

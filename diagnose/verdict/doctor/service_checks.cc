@@ -2,6 +2,7 @@
 
 #include "diagnose/verdict/doctor/wording.h"
 #include "diagnose/verdict/workloads/projects.h"
+#include "model/project_services.h"
 #include "model/released_sentences.h"
 #include "model/restart_loop.h"
 #include "model/services.h"
@@ -110,6 +111,7 @@ class ServiceJudge {
     report_failures();
     report_exits();
     report_waits();
+    report_unhealthy();
     for (Finding& finding : out_.findings) {
       finding.add_services(service_.spec().name());
       workloads::advise_project(service_, finding);
@@ -182,6 +184,9 @@ class ServiceJudge {
       if (is_short() && !exits.empty()) note_exits(exits, live != slot.end());
       return;
     }
+    if (manager::wire::reason_of((*running)->task().status()) == manager::TaskReason::kUnhealthy) {
+      unhealthy_.add((*running)->node(), "A task" + on_node(**running) + " keeps running");
+    }
     if (!is_between_exits(**running, exits, slot.size() - 1)) {
       if (exits.size() == 1) note_first_crash(*exits.front());
       return;
@@ -241,7 +246,11 @@ class ServiceJudge {
   bool has_given_up(const ListedTask& last) const {
     const manager::TaskReason reason = manager::wire::reason_of(last.task().status());
     if (reason == manager::TaskReason::kGivenUp) return false;  // It used no restart attempt.
-    if (policy().condition() == services::Restart::NONE) return true;
+    const bool resumes = service_.spec().labels().contains(manager::kResumeLabel);
+    if (resumes && manager::was_interrupted(state_of(last), reason)) return false;
+    if (policy().condition() == services::Restart::NONE) {
+      return !resumes || !manager::is_resumed(state_of(last), reason, last.task().attempt());
+    }
     if (policy().condition() == services::Restart::ON_FAILURE &&
         state_of(last) == TaskState::kComplete) {
       return true;
@@ -423,6 +432,14 @@ class ServiceJudge {
                           std::move(remedy))));
   }
 
+  void report_unhealthy() {
+    if (unhealthy_.count == 0) return;
+    out_.findings.push_back(
+        warning_finding(Code::kContainerUnhealthy,
+                        unhealthy_.worded("Tasks of " + subject() + " fail their health check",
+                                          "Read `shoal service logs " + reference() + "`")));
+  }
+
   const control::ServiceState& state_;
   const services::Service& service_;
   SlotTasks tasks_;
@@ -436,6 +453,7 @@ class ServiceJudge {
   SlotGroup unschedulable_;
   SlotGroup waiting_;
   SlotGroup overdue_;
+  SlotGroup unhealthy_;
   ServiceVerdict out_;
 };
 
