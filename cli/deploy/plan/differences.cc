@@ -76,7 +76,13 @@ void compare_members(const Value& before, const Value& after, std::vector<std::s
     } else if (key == "Labels") {
       for (const std::string& name : changed_keys(old_value, new_value)) {
         if (is_bookkeeping_label(name)) continue;
-        if (name != manager::kPromptRestartLabel) {
+        if (name == manager::kServerLabel || name == manager::kResumeLabel) {
+          // A service first gets these labels together with another change.
+          const auto has_role = [&key](const Value& spec) {
+            return !entry_at(spec, key, manager::kServerLabel).empty();
+          };
+          if (has_role(before) && has_role(after)) add("restart policy");
+        } else if (name != manager::kPromptRestartLabel) {
           add(name == kImageLabel ? "image" : "label " + name);
         } else if (entry_at(before, key, name) == "true" || entry_at(after, key, name) == "true") {
           add("restart policy");

@@ -24,6 +24,15 @@ bool Draft::has_health_check() const {
   return test.empty() ? image.has_health_check : test.front() != "NONE";
 }
 
+std::set<std::string> Draft::conditions_of_dependents() const {
+  std::set<std::string> conditions;
+  for (const auto& [key, other] : members_at(project.model, "services")) {
+    const Value* const dependency = at(other, "depends_on").find(service.key);
+    if (dependency != nullptr) conditions.insert(text_at(*dependency, "condition"));
+  }
+  return conditions;
+}
+
 void Draft::refuse(const std::string& key, const std::string& why) {
   stack.refusals.insert(
       format("services.{}{}{}: {}", service.key, key.empty() ? "" : ".", key, why));

@@ -35,6 +35,8 @@ struct Draft {
   // The service runs as 0.4.0 has translated it, and has not changed since. A rule that is newer
   // must leave its spec alone, or an upgrade of Shoal would replace its tasks.
   bool keeps_released_rules = false;
+  // The same for 0.6.0 and all earlier releases, which gave every service a server's defaults.
+  bool keeps_former_defaults = false;
 
   // The steps leave these members for the choice of a node and of the update order.
   std::vector<LocalVolume> volumes{};
@@ -43,6 +45,7 @@ struct Draft {
   std::vector<std::string> host_ties{};  // other reasons to stay on one host, such as "device X"
   bool has_writable_mount = false;
   bool needs_manager = false;
+  bool is_server = false;
   std::string node{};  // The placement sets it, unless the scheduler chooses.
 
   uint64_t replicas() const;
@@ -51,6 +54,8 @@ struct Draft {
   // Returns whether the file places the tasks itself, under `deploy`.
   bool has_own_placement() const;
   bool has_health_check() const;
+  // Returns the conditions with which other services depend on this one.
+  std::set<std::string> conditions_of_dependents() const;
 
   void refuse(const std::string& key, const std::string& why);
   void warn(const std::string& text);

@@ -88,7 +88,7 @@ constexpr KeyRow kKeyRows[] = {
     {"services.depends_on", "restart", kHonored,
      "The service restarts when a deployment changes the tasks of its dependency"},
     {"services.healthcheck", "test disable interval timeout retries start_period start_interval",
-     kHonored, "An unhealthy task gets no traffic, and is replaced"},
+     kHonored, "Only a server's unhealthy task is replaced"},
     {"services.logging", "driver options", kHonored, kSame},
     {"services.ulimits", "soft hard", kHonored, kSame},
     {"services.devices", "source target permissions", kHonored, kSame},

@@ -23,7 +23,7 @@ std::vector<std::string> uses_of_host(const Draft& draft) {
 // A plan mentions only the settings that the file has. The manual lists the other differences.
 void note_restarts(Draft& draft) {
   std::set<std::string>& caveats = draft.service.caveats;
-  if (draft.has_health_check() && !at(draft.source, "healthcheck").is_null()) {
+  if (draft.is_server && draft.has_health_check() && !at(draft.source, "healthcheck").is_null()) {
     caveats.insert("healthcheck: an unhealthy task is stopped, so a slow start needs start_period");
   }
 }

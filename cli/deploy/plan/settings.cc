@@ -8,7 +8,7 @@
 #include "base/types/format.h"
 #include "base/types/strings.h"
 #include "cli/deploy/plan/draft.h"
-#include "cli/deploy/plan/proxies.h"
+#include "cli/deploy/plan/role.h"
 #include "model/container/compose_names.h"
 #include "model/container/project.h"
 #include "model/project_services.h"
@@ -224,20 +224,10 @@ void translate_cpu_quota(Draft& draft) {
   put(draft.service.spec, kPath, *cpus);
 }
 
-// Returns the conditions with which other services depend on this one.
-std::set<std::string> conditions_of_dependents(const Draft& draft) {
-  std::set<std::string> conditions;
-  for (const auto& [key, other] : members_at(draft.project.model, "services")) {
-    const Value* const dependency = at(other, "depends_on").find(draft.service.key);
-    if (dependency != nullptr) conditions.insert(text_at(*dependency, "condition"));
-  }
-  return conditions;
-}
-
 void translate_mode(Draft& draft) {
   std::string mode = text_at(draft.source, "deploy.mode");
   if (mode.empty()) mode = "replicated";
-  const std::set<std::string> conditions = conditions_of_dependents(draft);
+  const std::set<std::string> conditions = draft.conditions_of_dependents();
   const bool awaited = conditions.contains("service_completed_successfully");
   const bool scheduled = !entry_at(draft.source, "labels", manager::kScheduleLabel).empty() ||
                          !entry_at(draft.source, "deploy.labels", manager::kScheduleLabel).empty();
@@ -350,7 +340,7 @@ void choose_restart_policy(Draft& draft) {
   const std::vector<std::string_view> parts = split(restart, ':');
   const bool is_job = draft.service.is_job();
   Value policy;
-  if (restart == "no" || (restart.empty() && is_job)) {
+  if (restart == "no" || (restart.empty() && !draft.is_server)) {
     put(policy, "Condition", "none");
   } else if (restart == "always" || restart == "unless-stopped") {
     put(policy, "Condition", is_job ? "on-failure" : "any");
@@ -362,21 +352,18 @@ void choose_restart_policy(Draft& draft) {
     put(policy, "Condition", "on-failure");
     put(policy, "MaxAttempts", *attempts);
   }
-  if (!members_at(draft.source, "deploy.restart_policy").empty()) {
-    policy = Value::object({{"Condition", is_job ? "on-failure" : "any"}});
-  }
+  const bool has_policy = !members_at(draft.source, "deploy.restart_policy").empty();
+  if (has_policy) policy = Value::object({{"Condition", is_job ? "on-failure" : "any"}});
   put(draft.service.spec, "TaskTemplate.RestartPolicy", std::move(policy));
   copy_settings(draft, kRestartSettings, "deploy.restart_policy.", "TaskTemplate.RestartPolicy.");
-  if (!is_job && text_at(draft.service.spec, "TaskTemplate.RestartPolicy.Condition") == "none") {
-    draft.service.decisions.emplace_back("never restarted, even after a drain or a reboot");
-  }
+  resume_interrupted_tasks(draft, restart.empty() && !has_policy);
 }
 
 // An update and a deployment wait for the first check. With a start period of one interval, that
 // check comes after 5 seconds, and a failing task still becomes unhealthy when it would have.
 void hasten_rare_health_check(Draft& draft) {
   // An early check might pass on a database's temporary server, and start a dependent too soon.
-  if (conditions_of_dependents(draft).contains("service_healthy")) return;
+  if (draft.conditions_of_dependents().contains("service_healthy")) return;
   const auto time = [&draft](const std::string& key) {
     const uint64_t own = number_at(at(draft.service.spec, kContainerPath), "Healthcheck." + key);
     return static_cast<int64_t>(own != 0 ? own : number_at(draft.image.health_check, key));
@@ -403,14 +390,12 @@ void shorten_outages(Draft& draft) {
 void choose_update_policy(Draft& draft) {
   constexpr int64_t kMonitorNanoseconds = 5'000'000'000;
   Value& spec = draft.service.spec;
-  const bool serves = draft.has_health_check() || !items_at(spec, kPortsPath).empty() ||
-                      !conditions_of_dependents(draft).empty() || is_routed_by_traefik(spec);
   // Two tasks on the host's network would compete for its ports.
   const bool must_be_alone = draft.has_writable_mount ||
                              text_at(draft.source, "network_mode") == "host" ||
                              entry_at(spec, "Labels", manager::kStableLabel) == "true";
   Value policy = Value::object({{"Parallelism", 1}, {"Monitor", kMonitorNanoseconds}});
-  put(policy, "Order", serves && !must_be_alone ? "start-first" : "stop-first");
+  put(policy, "Order", may_start_first(draft) && !must_be_alone ? "start-first" : "stop-first");
   // A newer server may already have changed the data, which the older one must then not open.
   put(policy, "FailureAction", draft.has_writable_mount ? "pause" : "rollback");
   put(spec, "UpdateConfig", policy);
@@ -460,6 +445,7 @@ void translate_settings(Draft& draft) {
 }
 
 void choose_policies(Draft& draft) {
+  choose_role(draft);
   choose_restart_policy(draft);
   shorten_outages(draft);
   if (!draft.service.is_job()) return choose_update_policy(draft);

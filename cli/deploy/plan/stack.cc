@@ -168,7 +168,7 @@ void keep_reserved_names(std::vector<Draft>& drafts) {
   }
 }
 
-// The services with the keys in `released` get the rules of 0.4.0.
+// The services with the keys in `released` get the rules of the release that has deployed them.
 Stack translate_with(const Project& project, const Facts& facts,
                      const std::set<std::string>& released) {
   Stack stack;
@@ -180,7 +180,10 @@ Stack translate_with(const Project& project, const Facts& facts,
     drafts.push_back(
         {project, facts, stack, source, facts.service(name), facts.images.at(key), {key, name}});
     Draft& draft = drafts.back();
-    draft.keeps_released_rules = released.contains(key);
+    draft.keeps_former_defaults = released.contains(key);
+    draft.keeps_released_rules =
+        released.contains(key) &&
+        entry_at(draft.deployed->spec(), "Labels", manager::kPromptRestartLabel).empty();
     if (draft.deployed != nullptr && draft.deployed->stack() != stack.name) {
       draft.refuse("", "service " + name + " exists outside this stack; choose another name");
     }
@@ -202,7 +205,7 @@ Stack translate_with(const Project& project, const Facts& facts,
   return stack;
 }
 
-// `former` and `current` are the translations by the rules of 0.4.0 and by those of today. The
+// `former` and `current` are the translations by an earlier release's rules and by today's. The
 // former stays if the service is unchanged, or if only the new rules would replace its tasks.
 bool needs_released_rules(Value deployed, const Value& former, const Value& current) {
   migrate::drop_entry(deployed, "Labels", kDirectoryLabel);
@@ -254,7 +257,7 @@ Stack translate(const Project& project, const Facts& facts) {
     const Deployed* const deployed = facts.service(service.name);
     // Only the newer rules set this label.
     if (deployed != nullptr &&
-        entry_at(deployed->spec(), "Labels", manager::kPromptRestartLabel).empty()) {
+        entry_at(deployed->spec(), "Labels", manager::kServerLabel).empty()) {
       released.insert(service.key);
     }
   }

@@ -73,7 +73,7 @@ std::set<std::string> files_to_read(const Project& project);
 std::set<std::string> variables_to_read(const Project& project);
 bool needs_survey(const Project& project, const Facts& facts);
 
-// A service that 0.4.0 has deployed keeps that release's translation until its next change.
+// A service keeps the translation of the release that has deployed it until its next change.
 Stack translate(const Project& project, const Facts& facts);
 
 // Returns the deployed spec with the names of its networks, as the translation has them.

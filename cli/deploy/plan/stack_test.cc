@@ -173,8 +173,8 @@ TEST(ComposeTranslation, ChoosesRestartsAndUpdates) {
   facts.images["a"].has_health_check = facts.images["b"].has_health_check = true;
   facts.images["b"].volumes = {"/data"};
   const Stack other = translate(project, facts);
-  EXPECT_EQ(stored(other, "a", "TaskTemplate.RestartPolicy.Condition"), "on-failure");
-  for (const auto& [key, order] : {std::pair("a", "start-first"),
+  EXPECT_EQ(stored(other, "d", "TaskTemplate.RestartPolicy.Condition"), "on-failure");
+  for (const auto& [key, order] : {std::pair("a", "stop-first"),
                                    {"b", "stop-first"},
                                    {"c", "stop-first"},
                                    {"d", "start-first"}}) {
@@ -307,13 +307,16 @@ TEST(ComposeTranslation, ChecksEarlyOnlyIfTheCheckIsRareAndNoDependentTrustsIt) 
 }
 
 TEST(ComposeTranslation, ANewRuleWaitsForAChangeThatReplacesTheTasks) {
-  Project project =
-      project_with(R"({"a": {"healthcheck": {"test": ["CMD", "true"], "interval": "1m"}}})");
+  Project project = project_with(R"({"a": {"labels": {"traefik.enable": "true"},
+      "healthcheck": {"test": ["CMD", "true"], "interval": "1m"}}})");
   Facts facts = empty_cluster(project);
   Stack released = translate(project, facts);
   Value& spec = released.services[0].spec;
   migrate::drop_entry(spec, "TaskTemplate.ContainerSpec.Healthcheck", "StartPeriod");
-  migrate::drop_entry(spec, "Labels", "restarts-promptly");
+  for (const char* label :
+       {manager::kPromptRestartLabel, manager::kServerLabel, manager::kResumeLabel}) {
+    migrate::drop_entry(spec, "Labels", label);
+  }
   add_deployed(released, facts);
   const auto changes = [&] {
     return differences(spec, translate(project, facts).services[0].spec);
