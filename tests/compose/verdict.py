@@ -68,7 +68,18 @@ def has_lost_its_layer(each: Difference) -> bool:
         each.shoal in re.sub(r"by-\w+ ?", "", each.docker).split(" | ")
 
 
+def is_server(each: Difference) -> bool:
+    """Only a server gets a cluster's defaults. Ports stay closed on internal networks."""
+    model = each.step.model
+    publishes = "ports" in each.settings and not all(
+        model["networks"][name].get("internal") for name in each.settings["networks"])
+    return publishes or any(each.subject in other.get("depends_on", ())
+                            for other in model["services"].values())
+
+
 def is_restarted_without_policy(each: Difference) -> bool:
+    if not is_server(each):
+        return False
     crash = f"crash {each.subject} 3"
     if str(each.step) == crash:
         return not each.docker
@@ -76,7 +87,7 @@ def is_restarted_without_policy(each: Difference) -> bool:
 
 
 def is_stopped_as_unhealthy(each: Difference) -> bool:
-    if str(each.step) != f"sicken {each.subject}":
+    if str(each.step) != f"sicken {each.subject}" or not is_server(each):
         return False
     return each.fact == "started" or (each.settings.get("restart") == "no" and not each.shoal)
 
@@ -127,7 +138,7 @@ REPORTS: list[tuple[Callable[[Difference], object], str]] = [
 # service must lack, and the words with which the manual states that default.
 DEFAULTS: list[tuple[Callable[[Difference], object], tuple[str, ...], str]] = [
     (is_restarted_without_policy, ("restart", "restart_policy"),
-     "| No `restart` | The task is restarted after a failure"),
+     "| Without `restart` | A task is restarted after a failure."),
     (lambda each: each.fact.startswith("addresses ") and each.shoal == "1", ("endpoint_mode",),
      "Aliases of one virtual IP")]
 

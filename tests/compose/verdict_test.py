@@ -10,6 +10,7 @@ from verdict import DEFAULTS, unreported
 
 MODEL = {"services": {
     "db": {"environment": {}, "volumes": ["data:/data"]},
+    "script": {"environment": {}},
     "web": {"environment": {}, "volumes": ["/mnt"], "restart": "no",
             "depends_on": {"db": {"condition": "service_started"}}}}}
 LOST_FILES = "  update   service db: secrets\n"
@@ -63,6 +64,15 @@ class Comparison(unittest.TestCase):
         self.assertTrue(found(down, up, second=step("stop", "db")))
         self.assertTrue(found({"web: running": 0}, {"web: running": 1},
                               second=step("crash", "web", "3")))
+
+    def test_only_a_server_may_be_restarted_or_replaced(self):
+        plan = "  healthcheck: an unhealthy task is stopped (db, script)\n"
+        for key, differs in (("db", False), ("script", True)):
+            crashed = found({f"{key}: running": 0}, {f"{key}: running": 1},
+                            second=step("crash", key, "3"))
+            sickened = found({f"{key}: started": False}, {f"{key}: started": True}, plan,
+                             second=step("sicken", key))
+            self.assertEqual((bool(crashed), bool(sickened)), (differs, differs))
 
     def test_the_manual_states_each_default(self):
         page = Path(__file__).parents[2] / "docs/reference/compose.md"

@@ -55,6 +55,29 @@ class Startup(Underlay, ProjectTest):
                                  environment={"RELEASE": seconds}, deploy=patient))
         self.assertEqual(self.inside("shop_app", "echo $RELEASE"), "5")
 
+    def test_a_service_that_is_no_server_runs_as_under_compose(self):
+        quick = {"update_config": {"monitor": "100ms"}}
+        output = self.deploy(
+            "mill", code=5, invoices=runs("echo sent; exit 255", deploy={}),
+            client=runs("true", deploy=quick),
+            busy=runs(f"{PAGE}; httpd -h /www", deploy=quick,
+                      healthcheck={**check("test ! -e /busy"), "retries": 1}))
+        self.assertRegex(output, "invoices +failed")
+        before = self.containers("mill_busy")
+        self.inside("mill_busy", ": >/busy")
+        self.expect_message("mill_busy", "the task keeps running")
+        self.assertEqual(self.inside("mill_client", "wget -qO- busy"), "hello")
+        self.assertEqual(self.containers("mill_busy"), before)
+
+        (host, _), = before
+        self.shoal("node", "update", "--availability", "drain", host)
+        try:
+            wait_until(lambda: [each for each, _ in self.containers("mill_busy") if each != host],
+                       "the drain has moved the task")
+        finally:
+            self.shoal("node", "update", "--availability", "active", host)
+        self.assertEqual(len(self.shoal("service", "ps", "-q", "mill_invoices").split()), 1)
+
 
 if __name__ == "__main__":
     main()
