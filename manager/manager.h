@@ -79,6 +79,7 @@ struct ManagerStatus {
     HostPort address;
   };
   bool is_leader = false;
+  bool is_voter = false;
   NodeId leader;                           // empty: no leader known
   std::optional<HostPort> leader_address;  // its cluster port
   uint64_t raft_id = 0;

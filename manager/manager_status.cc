@@ -58,6 +58,7 @@ ManagerStatus ManagerImpl::status() const {
       if (node->raft_id == item.raft_id) item.node = node->id;
     }
     if (const auto address = HostPort::parse(member.member.address)) item.address = *address;
+    if (item.raft_id == out.raft_id) out.is_voter = !member.member.learner;
     if (item.raft_id == raft.leader) {
       out.leader = item.node;
       out.leader_address = item.address;

@@ -22,6 +22,7 @@
 #include "node/routes/bugreport.h"
 #include "node/routes/create_network_route.h"
 #include "node/routes/migration_route.h"
+#include "node/routes/role_routes.h"
 #include "node/routes/storage_routes.h"
 #include "node/status/status.h"
 #include "node/streams/wiring.h"
@@ -236,6 +237,7 @@ void Node::add_routes(api::BlockingRoutes& routes, api::BlockingRoutes& diagnose
   add_create_network_route(routes, c.router);
   add_migration_route(routes, c.paths, c.config.dockerd_socket.value_or(""));
   add_storage_routes(routes, *c.containers, *c.image_supply, *c.streams, c.paths.move_fence());
+  add_role_routes(diagnoses, c);
   diagnose::add_doctor_route(diagnoses);
   diagnose::add_why_route(diagnoses);
   diagnose::add_overview_route(diagnoses, diagnose::read_hostname);

@@ -272,17 +272,7 @@ class Executor {
   }
 
   Status operator()(const NodeRoleCommand& command) {
-    for (const auto& name : command.nodes) {
-      control::UpdateNodeRequest request;
-      request.set_node(name);
-      request.mutable_spec()->set_role(command.promote ? common::ROLE_MANAGER
-                                                       : common::ROLE_WORKER);
-      request.add_fields("role");
-      SHOAL_TRY(client_.call(kUpdateNode, request));
-      out_ += "Node " + name +
-              (command.promote ? " promoted to a manager.\n" : " demoted to a worker.\n");
-    }
-    return ok_status();
+    return change_roles(client_, command, out_);
   }
 
   Status operator()(const NodeUpdateCommand& command) {
@@ -290,14 +280,7 @@ class Executor {
   }
 
   Status operator()(const NodeRemoveCommand& command) {
-    for (const auto& name : command.nodes) {
-      control::RemoveNodeRequest request;
-      request.set_node(name);
-      request.set_force(command.force);
-      SHOAL_TRY(client_.call(kRemoveNode, request));
-      out_ += name + "\n";
-    }
-    return ok_status();
+    return remove_nodes(client_, command, out_);
   }
 
   Status operator()(const NetworkCreateCommand& command) {

@@ -142,6 +142,7 @@
   SHOAL_READ_RPC(X, agent, Host, CheckHost) \
   SHOAL_READ_RPC(X, agent, Host, ListStandaloneContainers) \
   SHOAL_READ_RPC(X, agent, Host, ListUsedNetworks) \
+  SHOAL_READ_RPC(X, agent, Host, GetRole) \
   SHOAL_READ_RPC(X, agent, Ports, ListenForProbes) \
   SHOAL_READ_RPC(X, agent, Ports, SendProbes) \
   SHOAL_READ_RPC(X, agent, Ports, CollectProbes) \

@@ -59,7 +59,9 @@ Status update_node(Exchange& exchange) {
   const common::Node node = SHOAL_TRY(find_node(exchange));
   if (!has_spec_of(node, request.version())) return out_of_sequence("node");
   if (spec.name() != node.spec().name()) request.add_fields("name");
-  for (const char* field : {"role", "availability", "labels"}) request.add_fields(field);
+  // A request with a role waits for the node.
+  if (spec.role() != node.spec().role()) request.add_fields("role");
+  for (const char* field : {"availability", "labels"}) request.add_fields(field);
   request.set_node(node.id());
   SHOAL_TRY(repeat_if_overtaken([&]() -> Status {
     SHOAL_TRY(exchange.call(rpc::kUpdateNode, request));

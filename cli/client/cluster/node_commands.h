@@ -14,5 +14,7 @@ common::Availability availability_of(const std::string& text);
 Status inspect_nodes(Client& client, const Output& output, const NodeInspectCommand& command,
                      std::string& out);
 Status update_node(Client& client, const NodeUpdateCommand& command, std::string& out);
+Status change_roles(Client& client, const NodeRoleCommand& command, std::string& out);
+Status remove_nodes(Client& client, const NodeRemoveCommand& command, std::string& out);
 
 }  // namespace shoal::cli
