@@ -5,7 +5,7 @@ shoal_library(manager_core PURE
   FOLDERS backup control dispatcher orchestrator scheduler
   EXCEPT dispatcher/grpc_service.cc dispatcher/log_broker.cc dispatcher/server.cc
          dispatcher/server_diagnostics.cc dispatcher/server_rename.cc dispatcher/server_volumes.cc
-         dispatcher/server_holdings.cc dispatcher/reach_check.cc
+         dispatcher/server_holdings.cc dispatcher/server_leave.cc dispatcher/reach_check.cc
          dispatcher/batch_encoder.cc dispatcher/session_stream.cc dispatcher/wire.cc
          dispatcher/forwarder.cc dispatcher/grpc_leader_link.cc dispatcher/leader_link.cc
   DEPS manager_liveness manager_store raft_core)

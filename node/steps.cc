@@ -206,20 +206,13 @@ class RealWorker final : public membership::WorkerSteps {
     worker::remove_tasks(*context_.containers);
   }
   void detach() override {
-    const auto answer = std::make_shared<std::promise<Status>>();
-    std::future<Status> left = answer->get_future();
-    // The wait ends with the worker's answer or the daemon's stop, whichever comes first.
-    const auto settle = [answer, once = std::make_shared<std::once_flag>()](Status status) {
-      std::call_once(*once, [&] { answer->set_value(std::move(status)); });
-    };
-    const std::stop_callback end(context_.stopping.get_token(), [settle] { settle(ok_status()); });
-    context_.strand.post([this, settle] { part().assembly().leave(settle); });
-    if (left.wait_for(kLeaveTimeout) != std::future_status::ready) {
-      log::warn("node", "timed out detaching endpoints; removing the remaining kernel state");
-    } else if (const Status status = left.get(); !status) {
-      log::error("node", "cannot remove overlay state from the kernel error={}",
-                 status.error().message);
-    }
+    const Status status = await_leave_step([this](auto done) { part().assembly().leave(done); });
+    if (status) return;
+    log::warn("node", "cannot detach the endpoints; removing the remaining kernel state error={}",
+              status.error().message);
+  }
+  Status report_leave() override {
+    return await_leave_step([this](auto done) { client().report_leave(done); });
   }
   void relocate(const Identity& identity) override {
     const Underlay underlay = underlay_of(identity, context_.host_watch->network(identity));
@@ -253,6 +246,19 @@ class RealWorker final : public membership::WorkerSteps {
   }
 
  private:
+  // Runs `start` on the strand. The wait ends with its answer, a timeout or the daemon's stop.
+  Status await_leave_step(const std::function<void(std::function<void(Status)>)>& start) {
+    const auto answer = std::make_shared<std::promise<Status>>();
+    std::future<Status> result = answer->get_future();
+    const auto settle = [answer, once = std::make_shared<std::once_flag>()](Status status) {
+      std::call_once(*once, [&] { answer->set_value(std::move(status)); });
+    };
+    const std::stop_callback end(context_.stopping.get_token(), [settle] { settle(ok_status()); });
+    context_.strand.post([start, settle] { start(settle); });
+    if (result.wait_for(kLeaveTimeout) == std::future_status::ready) return result.get();
+    return deadline_exceeded("no answer in time");
+  }
+
   WorkerPart& part() { return *context_.worker; }
   worker::SessionClient& client() { return part().session(); }
   worker::AssemblyHooks hooks() {

@@ -236,7 +236,7 @@ void Dispatcher::closed(StreamId stream, Instant now, std::optional<Instant> las
     if (const auto when = signs->heard(*lost)) gossiped(*lost, *when);
   }
   forget_stream(stream);
-  if (lost) gate_.await(*lost);
+  if (lost && !liveness_.is_down(*lost)) gate_.await(*lost);
 }
 
 void Dispatcher::close(StreamId stream, Error reason, bool stuck) {

@@ -263,6 +263,9 @@ class Dispatcher {
   const Liveness& liveness() const { return liveness_; }
   // Sends the node's session, if it has one, a message that it must answer.
   void probe_session(const NodeId& node);
+  // The node, which has a session, is leaving the cluster. The session stays open, because the node
+  // would answer its end with a new one.
+  void left(const NodeId& node);
   // Returns true if the leader has yet to tell the task's node to stop it.
   bool delays_stop(const Task& task) const;
 

@@ -114,6 +114,12 @@ grpc::ServerUnaryReactor* DispatchService::SyncVolumes(grpc::CallbackServerConte
   return serve(context, request, response);
 }
 
+grpc::ServerUnaryReactor* DispatchService::ReportLeave(grpc::CallbackServerContext* context,
+                                                       const dispatch::ReportLeaveRequest* request,
+                                                       dispatch::ReportLeaveResponse* response) {
+  return serve(context, request, response);
+}
+
 grpc::ServerUnaryReactor* DispatchService::ProbeLeader(grpc::CallbackServerContext* context,
                                                        const dispatch::ProbeLeaderRequest* request,
                                                        dispatch::ProbeLeaderResponse* response) {

@@ -12,13 +12,14 @@ namespace shoal::manager {
 using ForwardingMethods = dispatch::Dispatcher::WithRawCallbackMethod_ForwardSession<
     dispatch::Dispatcher::WithCallbackMethod_ForwardCall<
         dispatch::Dispatcher::WithCallbackMethod_ProbeLeader<dispatch::Dispatcher::Service>>>;
+using LeavingMethods = dispatch::Dispatcher::WithCallbackMethod_ReportLeave<ForwardingMethods>;
 // Sessions carry raw bytes, so that a message for many nodes is encoded once.
 using DispatchMethods = dispatch::Dispatcher::WithRawCallbackMethod_Session<
     dispatch::Dispatcher::WithCallbackMethod_AttachEndpoint<
         dispatch::Dispatcher::WithCallbackMethod_DetachEndpoint<
             dispatch::Dispatcher::WithCallbackMethod_RenameEndpoint<
                 dispatch::Dispatcher::WithCallbackMethod_SendLogs<
-                    dispatch::Dispatcher::WithCallbackMethod_SyncVolumes<ForwardingMethods>>>>>>;
+                    dispatch::Dispatcher::WithCallbackMethod_SyncVolumes<LeavingMethods>>>>>>;
 
 class DispatchService final : public DispatchMethods {
  public:
@@ -41,6 +42,9 @@ class DispatchService final : public DispatchMethods {
   grpc::ServerUnaryReactor* SyncVolumes(grpc::CallbackServerContext* context,
                                         const dispatch::SyncVolumesRequest* request,
                                         dispatch::SyncVolumesResponse* response) override;
+  grpc::ServerUnaryReactor* ReportLeave(grpc::CallbackServerContext* context,
+                                        const dispatch::ReportLeaveRequest* request,
+                                        dispatch::ReportLeaveResponse* response) override;
   grpc::ServerUnaryReactor* ProbeLeader(grpc::CallbackServerContext* context,
                                         const dispatch::ProbeLeaderRequest* request,
                                         dispatch::ProbeLeaderResponse* response) override;

@@ -48,6 +48,13 @@ void Dispatcher::probe_session(const NodeId& node) {
   if (const std::optional<StreamId> stream = stream_of(node)) send_ack(*stream);
 }
 
+void Dispatcher::left(const NodeId& node) {
+  liveness_.left(node);
+  gate_.give_up(node);
+  board_.report(node, {});
+  reconsider(node);
+}
+
 void Dispatcher::check_load(Instant now) {
   if (load_.is_due(now)) {
     for (const auto& [by, stream] : writing_) {

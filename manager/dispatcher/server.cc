@@ -269,6 +269,7 @@ void DispatcherServer::handle(const Unary& call, const dispatch::ForwardCallRequ
       handle_as<d::AttachEndpointRequest, d::AttachEndpointResponse>(own, request, response) ||
       handle_as<d::DetachEndpointRequest, d::DetachEndpointResponse>(own, request, response) ||
       handle_as<d::RenameEndpointRequest, d::RenameEndpointResponse>(own, request, response) ||
+      handle_as<d::ReportLeaveRequest, d::ReportLeaveResponse>(own, request, response) ||
       handle_as<d::SendLogsRequest, d::SendLogsResponse>(own, request, response) ||
       handle_as<d::SyncVolumesRequest, d::SyncVolumesResponse>(own, request, response);
   if (!handled) finish(call, unimplemented("the leader cannot read the forwarded call"));

@@ -129,6 +129,8 @@ class DispatcherServer {
               dispatch::SendLogsResponse* response);
   void handle(const Unary& call, const dispatch::SyncVolumesRequest& request,
               dispatch::SyncVolumesResponse* response);
+  void handle(const Unary& call, const dispatch::ReportLeaveRequest& request,
+              dispatch::ReportLeaveResponse* response);
   void handle(const Unary& call, const dispatch::ProbeLeaderRequest& request,
               dispatch::ProbeLeaderResponse* response);
   void handle(const Unary& call, const dispatch::ForwardCallRequest& request,

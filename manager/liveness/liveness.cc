@@ -120,6 +120,7 @@ void Liveness::session_opened(const NodeId& node, Instant now) {
   memory_.session_opened(node, record->down);
   if (!std::exchange(record->has_session, true)) ++sessions_;
   record->had_session = true;
+  record->has_left = false;
   record->last_message = now;
   record->excusable_until = now + kMaxExcuse;
   record->down = false;
@@ -135,6 +136,14 @@ void Liveness::session_closed(const NodeId& node) {
   if (record == nullptr || !std::exchange(record->has_session, false)) return;
   --sessions_;
   record->answer_owed_since.reset();
+}
+
+void Liveness::left(const NodeId& node) {
+  Record* record = find(node);
+  if (record == nullptr) return;
+  deadlines_.erase({record->deadline, node});
+  session_closed(node);
+  record->has_left = record->down = true;
 }
 
 void Liveness::message_received(const NodeId& node, Instant when) {
@@ -241,7 +250,7 @@ Instant Liveness::last_sign(const Record& record) const {
 // The node has missed a round. A host that announced its shutdown is no cause for suspicion.
 bool Liveness::is_silent(const NodeId& node, const Record& record, Instant now) const {
   if (record.reported && record.reported->contains(NodeCondition::kShuttingDown)) return false;
-  return node != self_ && now - last_sign(record) > period() * 3 / 2;
+  return node != self_ && !record.has_left && now - last_sign(record) > period() * 3 / 2;
 }
 
 void Liveness::follow_hold(Instant now) {
@@ -298,7 +307,7 @@ void Liveness::run_round(Instant now, Effects& effects) {
     if (stalled) forgive_silence(node, record, late);
     if (record.has_session) {
       check_stream(node, record, now, effects);
-    } else if (record.down && update_cut_off(node, record, now)) {
+    } else if (record.down && !record.has_left && update_cut_off(node, record, now)) {
       effects.changed.push_back(node);
     }
     add_to_inquiry(node, record, now);

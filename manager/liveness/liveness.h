@@ -88,6 +88,8 @@ class Liveness {
   // past.
   void session_opened(const NodeId& node, Instant now);
   void session_closed(const NodeId& node);
+  // The node has left the cluster. It is down whoever still hears it, until it opens a session.
+  void left(const NodeId& node);
   void message_received(const NodeId& node, Instant when);
   // The node's session was sent a message that it must answer.
   void expect_answer(const NodeId& node, Instant now);
@@ -129,6 +131,7 @@ class Liveness {
     bool has_session = false;
     bool had_session = false;  // It has had one with this leader.
     Instant last_message = kNever;
+    bool has_left = false;
     std::optional<Instant> answer_owed_since;
     Instant last_gossip = kNever;
     Instant last_beacon = kNever;

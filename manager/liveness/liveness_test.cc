@@ -102,6 +102,15 @@ class LivenessCoreTest : public testing::Test, protected Leader {
   const std::function<void()> beacon_ = [this] { core.beacon_received(a_, kKeptUntil, now); };
 };
 
+TEST_F(LivenessCoreTest, ANodeThatHasLeftIsDownAlthoughItIsStillHeard) {
+  core.left(a_);
+  store_status(a_);
+  EXPECT_EQ(status(), kDead);
+  EXPECT_EQ(seconds_until_change(gossip_), -1);
+  open(a_);
+  EXPECT_EQ(status(), kReady);
+}
+
 TEST_F(LivenessCoreTest, ASilentNodeIsProbedAndThenDownAfterThreePeriods) {
   EXPECT_THAT(tick_after(seconds(5)).probe, IsEmpty());
   core.message_received(b_, now);

@@ -204,6 +204,10 @@ Status Member::leave(bool force) {
     return unavailable(
         "shoald is stopping: the node will finish leaving the cluster when shoald starts again");
   }
+  // A manager that has just handed over its leadership is about to have a session again.
+  if (!only_copy && (!force || self().is_manager() || steps_.worker.session().reachable)) {
+    steps_.warn_if_failed(steps_.worker.report_leave(), "cannot report the leave to the managers");
+  }
   if (only_copy) {
     steps_.manager.close();
     steps_.warn_if_failed(steps_.disk.move_manager_state_aside(DiskSteps::Aside::kLeft),

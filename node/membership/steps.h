@@ -108,8 +108,10 @@ class WorkerSteps {
   // Counts the endpoints that belong neither to a task nor to the routing mesh.
   virtual size_t count_standalone_endpoints() = 0;
   virtual void remove_tasks() = 0;
-  // Detaches all endpoints and takes leave of the managers, as far as that succeeds in time.
+  // Detaches all endpoints and leaves gossip, as far as that succeeds in time.
   virtual void detach() = 0;
+  // Returns when the leader has stored that this node is down, or after a few seconds.
+  virtual Status report_leave() = 0;
   virtual void relocate(const Identity& identity) = 0;
   virtual void report_addresses(const Identity& identity) = 0;    // quick
   virtual void report_certificate(const Identity& identity) = 0;  // quick

@@ -276,6 +276,10 @@ class FakeDaemon final : public DiskSteps,
     need_worker();
     take("detach");
   }
+  Status report_leave() override {
+    need_worker();
+    return ok_status();
+  }
 
   bool is_open() override { return manager_open; }
   Status open(const Identity& identity, const std::string& unlock_key) override {

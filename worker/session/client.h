@@ -147,6 +147,9 @@ class SessionClient final : public ManagerCalls {
   void sync_volumes(dispatch::SyncVolumesRequest request, Instant deadline,
                     std::function<void(Result<dispatch::SyncVolumesResponse>)> done);
 
+  // The leader marks this node as down. A new session undoes that, so stop the client next.
+  void report_leave(std::function<void(Status)> done);
+
   void attach(const EndpointId& id, const std::string& network, const manager::EndpointSpec& spec,
               const LeaseTerms& terms, Instant deadline,
               std::function<void(Result<Lease>)> done) override;

@@ -237,6 +237,20 @@ void SessionClient::sync_volumes(dispatch::SyncVolumesRequest request, Instant d
       std::move(request), "SyncVolumes", std::move(done), deadline);
 }
 
+void SessionClient::report_leave(std::function<void(Status)> done) {
+  impl_->report_leave(std::move(done));
+}
+
+void SessionClient::Impl::report_leave(std::function<void(Status)> done) {
+  constexpr Duration kTimeout = std::chrono::seconds(5);  // It allows for an election.
+  call<dispatch::ReportLeaveRequest, dispatch::ReportLeaveResponse>(
+      {}, "ReportLeave",
+      [done = std::move(done)](const Result<dispatch::ReportLeaveResponse>& response) {
+        done(response.ok() ? ok_status() : Status(response.error()));
+      },
+      clock_.now() + kTimeout);
+}
+
 void SessionClient::detach(const EndpointId& id, std::function<void(Status)> done) {
   dispatch::DetachEndpointRequest request;
   request.set_endpoint_id(id.str());

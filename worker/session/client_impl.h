@@ -84,6 +84,7 @@ class SessionClient::Impl : public std::enable_shared_from_this<Impl> {
   void tell_identities_in_place(uint64_t round) {
     if (stream_ && session_.active()) stream_->send_identities_round(round);
   }
+  void report_leave(std::function<void(Status)> done);
   void send_logs(dispatch::SendLogsRequest request, std::function<void(Status)> done);
   template <typename Request, typename Response>
   void call(Request request, std::string_view method, std::function<void(Result<Response>)> done,

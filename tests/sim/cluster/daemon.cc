@@ -152,6 +152,11 @@ class Daemon::Steps final : public membership::WorkerSteps, public membership::D
     std::ignore = context.lifecycle.await("detaching", kLeaveTimeout,
                                           [this](const Done& done) { assembly().leave(done); });
   }
+  Status report_leave() override {
+    return context.lifecycle.await("reporting the leave", kLeaveTimeout, [this](const Done& done) {
+      assembly().session().report_leave(done);
+    });
+  }
   void relocate(const node::Identity& identity) override { workers_.back().relocate(identity); }
   void report_addresses(const node::Identity& identity) override {
     assembly().session().set_addresses(node::addresses_of(identity));

@@ -59,6 +59,7 @@ auto server_of(std::string_view method) {
       {"ForwardCall", &serve_call<d::ForwardCallRequest, d::ForwardCallResponse>},
       {"ProbeLeader", &serve_call<d::ProbeLeaderRequest, d::ProbeLeaderResponse>},
       {"RenameEndpoint", &serve_call<d::RenameEndpointRequest, d::RenameEndpointResponse>},
+      {"ReportLeave", &serve_call<d::ReportLeaveRequest, d::ReportLeaveResponse>},
   };
   SHOAL_CHECK(kMethods.contains(method), "an unsimulated call");
   return kMethods.at(method);
