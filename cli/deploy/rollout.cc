@@ -68,8 +68,8 @@ class Writer {
     } else if (step.action == Action::kUpdate) {
       // With the version that the plan saw, the managers refuse to undo a change made since then.
       const Value& deployed = facts_.service(service.name)->document;
-      path = format("/services/{}/update?version={}", text_at(deployed, "ID"),
-                    at(deployed, "Version.Index").text());
+      path = format("/services/{}/update?{}version={}", text_at(deployed, "ID"),
+                    step.start ? "shoal-start=1&" : "", at(deployed, "Version.Index").text());
       put(spec, "TaskTemplate.ForceUpdate",
           number_at(deployed, "Spec.TaskTemplate.ForceUpdate") + (step.force ? 1 : 0));
     }

@@ -246,6 +246,7 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     wanted.run_job_again = asked.run_job_again();
     wanted.to_earlier = asked.to_earlier();
     wanted.stopped = asked.stopped();
+    wanted.start = asked.start();
     const auto& spec = asked.has_use_copy() ? asked.use_copy().spec() : asked.spec();
     if (!asked.rollback()) wanted.spec = SHOAL_TRY(spec_of(replica_.store(), spec));
     const Store& store = replica_.store();
@@ -272,6 +273,11 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     }
     const std::optional<ServiceSpec>& back = stored->rollback_target(wanted.to_earlier);
     Command command = SHOAL_TRY(control::update_service_once(store, request, wanted, draw()));
+    if (!wanted.stopped &&
+        std::get<UpdateService>(command.operation).run_state == RunState::kStopAndUpdate) {
+      warnings.push_back(
+          format("service {} stays stopped: start it with `shoal compose start`", stored->spec.name));
+    }
     auto& response = response_of<shoal::control::UpdateServiceResponse>(*call);
     response.clear_warnings();
     for (const std::string& warning : warnings) response.add_warnings(warning);

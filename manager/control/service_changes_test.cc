@@ -165,6 +165,30 @@ TEST_F(ServiceChangesTest, AJobNeverCountsTheTasksOfAnEarlierRun) {
   EXPECT_EQ(view().completed, 0U);
 }
 
+TEST_F(ServiceChangesTest, OnlyAStartAScaleOrForceStartsAStoppedService) {
+  const auto starts = [this](std::optional<ServiceSpec> spec, bool start = false) {
+    apply(set_run_state(store_, "app", RunState::kStop, {now_, rng_}));
+    ServiceChange change{"app", 0, std::move(spec), {}};
+    change.start = start;
+    apply(update_service_once(store_, {"request", 0}, change, {now_, rng_}));
+    return !app().stopped;
+  };
+  ServiceSpec spec = spec_with("first");
+  create(spec);
+  EXPECT_FALSE(starts(spec));
+  EXPECT_TRUE(starts(spec, true));
+  spec.labels["team"] = "shop";
+  spec.task.image = "second";
+  EXPECT_FALSE(starts(spec));
+  EXPECT_EQ(app().spec.task.image, "second");
+  ++spec.replicas;
+  EXPECT_TRUE(starts(spec));
+  EXPECT_FALSE(starts(std::nullopt));
+  spec = app().spec;
+  ++spec.task.force;
+  EXPECT_TRUE(starts(spec));
+}
+
 TEST_F(ServiceChangesTest, OtherServicesDoNotRunAgain) {
   create(spec_with("web"));
   apply(update(spec_with("web"), true));

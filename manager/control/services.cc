@@ -154,6 +154,12 @@ ScheduleStep schedule_step(const Service& before, const ServiceSpec& spec, bool 
   return forced ? ScheduleStep::kRequest : ScheduleStep::kKeep;
 }
 
+// A rollback never does, although it may change the scale.
+bool starts_stopped_service(const Service& before, const ServiceChange& change) {
+  return change.start || (change.spec && (change.spec->replicas != before.spec.replicas ||
+                                          change.spec->task.force > before.spec.task.force));
+}
+
 Status check_image_digest(std::string_view digest) {
   constexpr std::string_view kPrefix = "sha256:";
   constexpr size_t kDigits = 64;
@@ -243,6 +249,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
   const std::optional<ServiceSpec>& target = change.spec ? change.spec : back;
   const ScheduleStep schedule =
       target ? schedule_step(*found, *target, op.rollback) : ScheduleStep::kNone;
+  const bool starts = starts_stopped_service(*found, change);
   // Docker's clients ask for a run with each deployment.
   if (schedule != ScheduleStep::kNone) change.run_job_again = false;
   if (change.spec) {
@@ -265,7 +272,7 @@ Result<Command> update_service_once(const Store& store, const Request& request,
     // By the try before: the same again changes nothing, and is answered with the service.
     op = {found->id, 0, found->spec, false};
   }
-  if (found->stopped) op.run_state = RunState::kStartAndUpdate;
+  if (found->stopped) op.run_state = starts ? RunState::kStartAndUpdate : RunState::kStopAndUpdate;
   if (change.stopped) op.run_state = RunState::kStopAndUpdate;
   op.schedule = schedule;
   op.registry_credentials = std::move(change.credentials);

@@ -32,6 +32,7 @@ struct ServiceChange {
   bool to_earlier = false;                         // without a spec: to Service::earlier
   bool stopped = false;                            // The service has no tasks afterwards.
   std::optional<ServiceSpec> adapted_target{};     // A rollback goes here instead (kept_data.h).
+  bool start = false;                              // Any change starts a stopped service.
 };
 Result<Command> update_service_once(const Store& store, const Request& request,
                                     ServiceChange change, Draw draw);

@@ -186,6 +186,7 @@ Status update_service(Exchange& exchange) {
   request.set_spec_version(version);
   request.set_rollback(exchange.query("rollback") == "previous");
   request.set_run_job_again(true);
+  request.set_start(exchange.query_bool("shoal-start"));
   request.set_stopped(exchange.query_bool("shoal-stopped"));
   SentSpec sent;
   if (!request.rollback()) {

@@ -87,6 +87,7 @@ class Executor {
           services::ServiceSpec& spec = *request.mutable_spec();
           print_warnings(SHOAL_TRY(apply_flags(flags, spec)));
           if (command.force) spec.mutable_task()->set_force(spec.task().force() + 1);
+          request.set_start(flags.typed.values.contains("--replicas"));
           request.set_sets_data_nodes(sets_data_nodes(flags));
           return apply_registry_flags(flags, request);
         }));
@@ -120,6 +121,7 @@ class Executor {
                   spec.name() + "\" is global and runs one task per node");
             }
             spec.set_replicas(wanted);
+            request.set_start(true);
             return ok_status();
           })));
       out_ += name + " scaled to " + std::to_string(replicas) + "\n";
@@ -286,7 +288,7 @@ class Executor {
   Status follow(const services::Service& service, const std::string& first, bool detach,
                 bool rollback, bool forced = false) {
     if (!first.empty()) out_ += first + "\n";
-    if (detach) return ok_status();
+    if (detach || service.stopped()) return ok_status();
     return follow_service(client_, output_, service.id(), rollback, out_, forced);
   }
 

@@ -134,6 +134,14 @@ class DeployedProject(ContainerdTest):
         self.type("shoal service update -q --force shop_app")
         self.assertEqual(inside("test -e /page || echo new"), "new\n")
 
+    def test_an_update_leaves_a_stopped_service_stopped(self):
+        self.type("shoal compose stop db")
+        for change in ("update --label-add a=b", "rollback"):
+            self.assertIn("stays stopped", self.type(f"shoal service {change} shop_db 2>&1"))
+            self.assertIn("(stopped)", self.type("shoal service ls -f name=shop_db"))
+        self.type("shoal service scale shop_db=1")
+        self.assertEqual(self.running(), RUNNING)
+
     def test_run_uses_the_deployed_database_and_no_empty_volume(self):
         rows = self.rows() + 1
         self.type("shoal compose stop db")
