@@ -12,6 +12,7 @@ namespace shoal::cli {
 struct NodeDrainCommand {
   std::string node;
   bool wait = false;
+  bool allow_outage = false;
 };
 struct NodeActivateCommand {
   std::string node;

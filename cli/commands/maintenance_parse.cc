@@ -18,6 +18,11 @@ void add_maintenance_commands(CLI::App& service, CLI::App& node, Output& output,
   drain->add_option("NODE", drained->node, "Node ID, hostname or 'self'")->required();
   drain->add_flag("--wait", drained->wait, "Wait until the node can be switched off")
       ->check(boolean_value());
+  drain
+      ->add_flag("--allow-outage", drained->allow_outage,
+                 "Succeed even if a service lacks a task or the quorum needs the node")
+      ->check(boolean_value())
+      ->needs("--wait");
   drain->add_flag("-q,--quiet", output.quiet, "Hide progress output");
 
   const auto activated = std::make_shared<NodeActivateCommand>();

@@ -2,7 +2,9 @@
 
 #include <algorithm>
 
+#include "model/project_services.h"
 #include "model/services.h"
+#include "model/settings/service_codecs.h"
 
 namespace shoal::cli {
 namespace {
@@ -25,6 +27,14 @@ Error still_runs(const std::string& task, const std::string& service, const std:
                   ", because its replacement is not running (" + step.text +
                   "); to stop it anyway, run `shoal service update --detach " +
                   "--update-order stop-first " + service + "`");
+}
+
+Error lacks_task(const std::string& task, const std::string& service, const DrainStep& step) {
+  const std::string problem =
+      step.stage == DrainStage::kFailing
+          ? "the replacement of task " + task + " keeps failing (" + step.text + ")"
+          : task_state(task, "not running", step.text);
+  return conflict(problem + ": check it with `shoal service ps " + service + "`");
 }
 
 // `old` is null if the task has ended. `successors` is absent if the task gets none.
@@ -119,7 +129,8 @@ HandoverReport DrainProgress::look(const common::Node& node, const SlotTasks& sl
   std::vector<HandoverLine> handovers;
   HandoverReport end;
   ErrorList errors;
-  std::set<std::string> blamed;
+  ErrorList outages;
+  std::set<std::pair<std::string, bool>> blamed;
   bool unconfirmed = false;
   for (const auto& [key, leaving] : leaving_) {
     const auto& [name, task_id] = key;
@@ -132,6 +143,9 @@ HandoverReport DrainProgress::look(const common::Node& node, const SlotTasks& sl
     }
     std::optional<Successors> successors;
     if (gets_successor(leaving.slot, slot)) successors = find_successors(slot, leaving.created_at);
+    // Such a task may still get a successor for as long as it runs.
+    const bool has_none = successors && successors->newest == nullptr && old == nullptr;
+    if (has_none && unreplaced_.contains(leaving.slot.first)) successors.reset();
     const DrainStep step =
         drain_step(old, successors, successors && has_recovered(*successors, now));
     ++counts[step.stage];
@@ -144,19 +158,18 @@ HandoverReport DrainProgress::look(const common::Node& node, const SlotTasks& sl
       }
     }
     if (step.stage == DrainStage::kMoving || step.stage == DrainStage::kDone) continue;
-    const bool is_error = old != nullptr || step.stage == DrainStage::kFailing;
     // The tasks of one service share their remedy.
-    if (is_error && !blamed.insert(leaving.service).second) continue;
+    if (!blamed.emplace(leaving.service, old != nullptr).second) continue;
     if (old != nullptr) {
       errors.add(still_runs(name, leaving.service, host, step));
-    } else if (is_error) {
-      errors.add(conflict("the replacement of task " + name + " keeps failing (" + step.text +
-                          "): check it with `shoal service ps " + leaving.service + "`"));
+    } else if (allows_outage_) {
+      end.warnings.push_back(lacks_task(name, leaving.service, step).message);
     } else {
-      end.warnings.push_back(task_state(name, "not running", step.text));
+      outages.add(lacks_task(name, leaving.service, step));
     }
   }
 
+  if (!outages.empty()) errors.add(outage_error(outages.join()));
   end.lines.push_back("overall progress: " + std::to_string(counts[DrainStage::kDone]) +
                       " out of " + std::to_string(leaving_.size()) + " tasks");
   add_handover_lines(handovers, end.lines);
@@ -177,6 +190,17 @@ HandoverReport DrainProgress::look(const common::Node& node, const SlotTasks& sl
   }
   if (!errors.empty()) end.error = errors.join();
   return end;
+}
+
+bool may_stay_unreplaced(const services::Service& service) {
+  const services::ServiceSpec& spec = service.spec();
+  return service.stopped() || settings::is_job(spec) ||
+         (spec.task().restart().condition() == services::Restart::NONE &&
+          !spec.labels().contains(manager::kResumeLabel));
+}
+
+Error outage_error(const Error& cause) {
+  return conflict(cause.message + "; the node stays drained, and --allow-outage accepts this");
 }
 
 std::string quorum_warning(const common::Node& node, const control::ListNodesResponse& all) {

@@ -2,6 +2,7 @@
 //
 // A drain is over when each task of the node has ended and its successor serves. It is also over
 // when the remaining tasks cannot get that far, because a successor has no place or keeps failing.
+// That is an error, unless the user allows an outage.
 #pragma once
 
 #include <map>
@@ -29,6 +30,10 @@ class DrainProgress {
   HandoverReport look(const common::Node& node, const SlotTasks& slots, Instant now);
   // Sets how long the successors must run without a failure. The default is zero.
   void set_monitor(Duration monitor) { monitor_ = monitor; }
+  // The tasks of these services, by ID, may end without a successor.
+  void set_unreplaced(std::set<std::string> services) { unreplaced_ = std::move(services); }
+  // A service that lacks a task then causes only a warning.
+  void allow_outage() { allows_outage_ = true; }
   // Returns the IDs of the services whose tasks are leaving the node.
   std::set<std::string> services() const;
 
@@ -49,9 +54,16 @@ class DrainProgress {
   std::optional<Instant> stuck_since_;
   std::optional<Instant> settled_since_;
   Duration monitor_{};
+  std::set<std::string> unreplaced_;
+  bool allows_outage_ = false;
 };
 
-// Returns a warning if the managers have no quorum without this node, or else "".
+// Returns true for a service that is stopped, is a job, or never restarts a task.
+bool may_stay_unreplaced(const services::Service& service);
+// Adds the flag that accepts an outage to the error.
+Error outage_error(const Error& cause);
+
+// Returns a sentence if the managers have no quorum without this node, or else "".
 std::string quorum_warning(const common::Node& node, const control::ListNodesResponse& all);
 
 }  // namespace shoal::cli

@@ -123,11 +123,15 @@ class MaintenanceExecutor {
     DrainProgress progress;
     // Tasks that move before the first poll must be listed too.
     progress.look(node, SHOAL_TRY(slots_of_node(client_, node.id(), {})), monotonic_now());
-    progress.set_monitor(SHOAL_TRY(longest_monitor(client_, progress.services())));
+    const auto listed = SHOAL_TRY(client_.call(kListServices, control::ListServicesRequest()));
+    progress.set_monitor(longest_monitor(listed, progress.services()));
+    progress.set_unreplaced(unreplaced_services(listed));
+    if (command.allow_outage) progress.allow_outage();
     SHOAL_TRY(set_availability(command.node, "drain"));
     const Interruption interruption(kWaitAgain);
     flush();
     std::string quorum;
+    std::optional<Instant> done_at;
     const auto look = [&](Client& client) -> Result<HandoverReport> {
       node = SHOAL_TRY(client.call(kInspectNode, inspect)).node();
       if (node.spec().availability() != common::AVAILABILITY_DRAIN) {
@@ -136,7 +140,11 @@ class MaintenanceExecutor {
       }
       const SlotTasks slots = SHOAL_TRY(slots_of_node(client, node.id(), progress.services()));
       HandoverReport report = progress.look(node, slots, monotonic_now());
-      if (report.done) quorum = quorum_warning(node, SHOAL_TRY(list_nodes(client)));
+      if (!report.done || report.error) return report;
+      quorum = quorum_warning(node, SHOAL_TRY(list_nodes(client)));
+      // After an election, the other managers count as unreachable for a moment.
+      if (!done_at) done_at = monotonic_now();
+      report.done = quorum.empty() || monotonic_now() - *done_at >= kDrainSettleTime;
       return report;
     };
     const HandoverReport end = SHOAL_TRY(watch_handovers(client_, output_.quiet, look));
@@ -144,9 +152,10 @@ class MaintenanceExecutor {
     if (end.error) return *end.error;
     const std::string containers = container_warning(client_, node);
     if (!containers.empty()) warn_user(containers);
+    if (!quorum.empty() && !command.allow_outage) return outage_error(conflict(quorum));
     if (!quorum.empty()) warn_user(quorum);
     if (output_.quiet) return ok_status();
-    const bool safe = containers.empty() && quorum.empty();
+    const bool safe = containers.empty() && quorum.empty() && end.warnings.empty();
     out_ += "Node " + node.description().hostname() + " is drained" +
             (safe ? " and can be switched off.\n" : ".\n");
     return ok_status();
@@ -207,9 +216,17 @@ class MaintenanceExecutor {
     return client.call(kListNodes, control::ListNodesRequest());
   }
 
-  static Result<Duration> longest_monitor(Client& client, const std::set<std::string>& services) {
+  static std::set<std::string> unreplaced_services(const control::ListServicesResponse& listed) {
+    std::set<std::string> ids;
+    for (const control::ServiceState& state : listed.services()) {
+      if (may_stay_unreplaced(state.service())) ids.insert(state.service().id());
+    }
+    return ids;
+  }
+
+  static Duration longest_monitor(const control::ListServicesResponse& listed,
+                                  const std::set<std::string>& services) {
     Duration longest{};
-    const auto listed = SHOAL_TRY(client.call(kListServices, control::ListServicesRequest()));
     for (const control::ServiceState& state : listed.services()) {
       if (!services.contains(state.service().id())) continue;
       longest = std::max(longest, Duration(state.service().spec().update().monitor()));
@@ -223,8 +240,8 @@ class MaintenanceExecutor {
     std::optional<RebalanceProgress> progress;
     const auto look = [&](Client& client) -> Result<HandoverReport> {
       if (!progress) {
-        const Duration monitor = SHOAL_TRY(longest_monitor(client, services));
-        progress.emplace(plan, monitor);
+        const auto listed = SHOAL_TRY(client.call(kListServices, control::ListServicesRequest()));
+        progress.emplace(plan, longest_monitor(listed, services));
       }
       std::set<std::string> down;
       const auto nodes = SHOAL_TRY(list_nodes(client));

@@ -5,6 +5,7 @@
 
 #include "cli/client/maintenance/drain_progress.h"
 #include "cli/client/maintenance/rebalance_progress.h"
+#include "model/project_services.h"
 #include "model/services.h"
 
 namespace shoal::cli {
@@ -96,13 +97,34 @@ TEST_F(DrainProgressTest, GlobalTasksOnlyHaveToEnd) {
   EXPECT_EQ(look().lines[1], "web: stopped");
 }
 
-TEST_F(DrainProgressTest, WarnsAboutASuccessorWithoutAPlace) {
+TEST_F(DrainProgressTest, FailsForASuccessorWithoutAPlaceUnlessThatIsAllowed) {
   shut_down(add_task("h1", TaskState::kRunning));
   add_task("", TaskState::kPending).mutable_status()->set_message("no suitable node");
   EXPECT_FALSE(look().done);
-  const HandoverReport end = look(kDrainSettleTime);
+  const auto pending = HasSubstr("task web.1 is not running (pending: no suitable node)");
+  EXPECT_THAT(look(kDrainSettleTime).error.value_or(Error()).message, pending);
+  progress_.allow_outage();
+  const HandoverReport end = look();
   EXPECT_TRUE(end.done && !end.error);
-  EXPECT_THAT(end.warnings, ElementsAre("task web.1 is not running (pending: no suitable node)"));
+  EXPECT_THAT(end.warnings, ElementsAre(pending));
+}
+
+TEST_F(DrainProgressTest, OnlyATaskThatNeverRestartsNeedsNoSuccessor) {
+  shut_down(add_task("h1", TaskState::kRunning));
+  look();
+  EXPECT_TRUE(look(kDrainSettleTime).error);
+  progress_.set_unreplaced({"web"});
+  const HandoverReport end = look();
+  EXPECT_TRUE(end.done && !end.error && end.warnings.empty());
+
+  services::Service service;
+  EXPECT_FALSE(may_stay_unreplaced(service));
+  service.mutable_spec()->mutable_task()->mutable_restart()->set_condition(services::Restart::NONE);
+  EXPECT_TRUE(may_stay_unreplaced(service));
+  (*service.mutable_spec()->mutable_labels())[manager::kResumeLabel] = "true";
+  EXPECT_FALSE(may_stay_unreplaced(service));
+  service.set_stopped(true);
+  EXPECT_TRUE(may_stay_unreplaced(service));
 }
 
 TEST_F(DrainProgressTest, WarnsAboutDataThatStayedBehind) {

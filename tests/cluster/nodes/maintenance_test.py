@@ -95,9 +95,8 @@ class MaintenanceTest(ShutdownTest):
 
     def drain(self, host):
         done = self.lab.shoal(self.other(host), "node", "drain", "--wait", host)
-        # On a busy machine, a manager may count as unreachable, which causes a warning.
-        verdict = "" if "WARNING" in done.stderr else " and can be switched off"
-        self.assertEqual(done.stdout.splitlines()[-1], f"Node {host} is drained{verdict}.")
+        self.assertEqual(done.stdout.splitlines()[-1],
+                         f"Node {host} is drained and can be switched off.", done.stderr)
         self.assertEqual(self.running(host), [])
         self.assertEqual(sorted(self.places()), sorted(PORTS))
 
@@ -165,7 +164,10 @@ class MaintenanceTest(ShutdownTest):
         self.assertIn(f"task {service}.1 still runs on node h2", refused.stderr)
         self.assert_no_request_was_lost()
         self.lab.on("h1", *re.search(r"to stop it anyway, run `(.*)`", refused.stderr)[1].split())
-        done = self.lab.shoal("h1", "node", "drain", "--wait", "h2")
+        refused = self.lab.shoal("h1", "node", "drain", "--wait", "h2", check=False)
+        self.assertEqual(refused.returncode, CONFLICT, refused.stderr)
+        self.assertIn(f"task {service}.1 is not running (pending: ", refused.stderr)
+        done = self.lab.shoal("h1", "node", "drain", "--wait", "--allow-outage", "h2")
         self.assertIn(f"WARNING: task {service}.1 is not running (pending: ", done.stderr)
         self.assertEqual(self.running("h2"), [])
 
