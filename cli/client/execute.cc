@@ -30,6 +30,7 @@
 #include "cli/client/storage/storage_commands.h"
 #include "cli/client/storage/volume_commands.h"
 #include "cli/client/system/docker_client.h"
+#include "cli/client/system/stack_wait.h"
 #include "cli/client/system/system_commands.h"
 #include "cli/client/terminal/columns.h"
 #include "cli/compose/command.h"
@@ -403,6 +404,9 @@ class Executor {
 
   Status operator()(const DockerCommand& command) {
     if (command.name == "compose") return compose::execute(client_, command, out_, code_);
+    if (const auto stack = awaited_stack(command.arguments); stack && command.name == "stack") {
+      return deploy_and_await_stack(client_, command, *stack, code_);
+    }
     return run_docker_client(command, client_.socket());
   }
   Status operator()(const RegistryCommand& command) {

@@ -222,6 +222,24 @@ class Services(SlotsTest):
         other_client = self.api.request("GET", "/distribution/localhost/built:1/json")
         self.assertNotEqual(other_client.status, 200)
 
+    def test_shoal_stack_deploy_fails_after_a_rollback(self):
+        if "--detach" not in self.docker("stack", "deploy", "--help").stdout:
+            self.skipTest("this Docker client cannot wait for a stack")
+
+        def deploy(script):
+            stack = json.dumps({"version": "3.8", "services": {"app": {
+                "image": "busybox", "command": ["sh", "-c", script], "deploy": {
+                    "update_config": {"monitor": "1s", "failure_action": "rollback"},
+                    "rollback_config": {"monitor": "300ms"}}}}})
+            return self.lab.shoal("h1", "stack", "deploy", "--detach=false", "--resolve-image",
+                                  "never", "-c", "-", "undone", input=stack, check=False)
+        self.addCleanup(self.docker, "stack", "rm", "undone")
+        self.assertEqual(deploy(SCRIPT).returncode, 0)
+        failed = deploy("exit 1")
+        self.assertEqual(failed.returncode, 5, failed.stderr)
+        self.assertIn("service rolled back", failed.stderr)
+        self.assertEqual(deploy(SCRIPT).returncode, 0)
+
     def test_jobs(self):
         self.create_with_client("batch", "--no-resolve-image", "--mode", "replicated-job",
                                 "--replicas", 2, "busybox", "true")
