@@ -32,7 +32,8 @@ std::string role_obstacle(const Context& c) {
   if (!self.is_manager()) return "";
   if (!c.manager) return "its manager does not run";
   const manager::ManagerStatus status = c.manager->manager().status();
-  return status.is_voter && status.leader_raft_id != 0 ? "" : "it is catching up with the leader";
+  const bool votes = status.is_voter && status.raft_id == cluster->node.raft_id;
+  return votes && status.leader_raft_id != 0 ? "" : "it is catching up with the leader";
 }
 
 // `node` is the stored node after the change. Returns a notice for the user, which may be empty.

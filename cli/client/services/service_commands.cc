@@ -289,7 +289,11 @@ class Executor {
                 bool rollback, bool forced = false) {
     if (!first.empty()) out_ += first + "\n";
     if (detach || service.stopped()) return ok_status();
-    return follow_service(client_, output_, service.id(), rollback, out_, forced);
+    // A request that leaves the spec as it is keeps the state of an earlier rollback.
+    const auto state = service.update().state();
+    const bool went_back = state == services::UpdateStatus::ROLLING_BACK ||
+                           state == services::UpdateStatus::ROLLED_BACK;
+    return follow_service(client_, output_, service.id(), rollback || went_back, out_, forced);
   }
 
   Status print_list(const std::vector<Column>& columns, const Value::Array& rows) {
