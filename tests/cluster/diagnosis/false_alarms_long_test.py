@@ -210,7 +210,7 @@ class FalseAlarms(ContainerdTest):
 
     def remove_node(self):
         self.shoal("leave", host="h3")
-        wait_until(lambda: self.shoal("node", "rm", "h3"), "h3 can be removed")
+        self.shoal("node", "rm", "h3")
 
     def test_ordinary_operations(self):
         def availability(value):

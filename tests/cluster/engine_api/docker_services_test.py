@@ -227,12 +227,13 @@ class Services(SlotsTest):
             self.skipTest("this Docker client cannot wait for a stack")
 
         def deploy(script):
-            stack = json.dumps({"version": "3.8", "services": {"app": {
+            file = self.files / "undone.json"
+            file.write_text(json.dumps({"version": "3.8", "services": {"app": {
                 "image": "busybox", "command": ["sh", "-c", script], "deploy": {
                     "update_config": {"monitor": "1s", "failure_action": "rollback"},
-                    "rollback_config": {"monitor": "300ms"}}}}})
+                    "rollback_config": {"monitor": "300ms"}}}}}))
             return self.lab.shoal("h1", "stack", "deploy", "--detach=false", "--resolve-image",
-                                  "never", "-c", "-", "undone", input=stack, check=False)
+                                  "never", "-c", file, "undone", check=False)
         self.addCleanup(self.docker, "stack", "rm", "undone")
         self.assertEqual(deploy(SCRIPT).returncode, 0)
         failed = deploy("exit 1")

@@ -36,10 +36,8 @@ class Roles(ClusterTest):
                 statuses == ["Leader"] + ["Reachable"] * (len(managers) - 1)
         wait_until(settled, f"{asked} shows the managers {managers}")
 
-    def wait_for_own_role(self, host, role):
-        wait_until(lambda: self.lab.shoal(host, "status", "--format",
-                                          "{{.Role}}").stdout.strip() == role,
-                   f"{host} says that it is a {role}")
+    def assert_own_role(self, host, role):
+        self.assertEqual(self.lab.json(host, "status", "--json")["Role"], role)
 
     def works(self, *hosts):
         """A network made on one of the managers is used on every host."""
@@ -53,20 +51,34 @@ class Roles(ClusterTest):
 
     def test_a_worker_is_promoted_and_the_leader_demoted(self):
         self.lab.shoal("h1", "node", "promote", "h4")
-        self.wait_for_own_role("h4", "manager")
+        self.assertEqual(self.lab.json("h4", "raft", "status", "--json")["Voters"], 4)
+        self.assert_own_role("h4", "manager")
         self.wait_for_managers("h4", self.hosts)
         self.works("h4", "h2")
         leader = next(h for h, role in self.roles("h4").items() if role[-1] == "Leader")
         others = [host for host in self.hosts if host != leader]
         self.lab.shoal(others[0], "node", "demote", leader)
-        self.wait_for_own_role(leader, "worker")
+        self.assert_own_role(leader, "worker")
         self.wait_for_managers(others[0], others)
         self.works(*others)
         self.lab.shoal(others[0], "node", "promote", leader)
         self.wait_for_managers(leader, self.hosts)
         self.lab.shoal("h1", "node", "demote", "h4")
-        self.wait_for_own_role("h4", "worker")
+        self.assert_own_role("h4", "worker")
         self.wait_for_managers("h1", ["h1", "h2", "h3"])
+
+    def test_the_leader_retires_without_a_pause_between_the_commands(self):
+        self.wait_for_managers("h1", ["h1", "h2", "h3"])
+        leader = next(h for h, role in self.roles("h1").items() if role[-1] == "Leader")
+        other = "h2" if leader == "h1" else "h1"
+        demoted = self.lab.shoal(leader, "node", "demote", "self")
+        self.lab.shoal(leader, "leave")
+        removed = self.lab.shoal(other, "node", "rm", leader)
+        token = self.lab.shoal(other, "join-token", "manager", "-q").stdout.strip()
+        self.lab.shoal(leader, "join", "--token", token, f"{self.lab.env(other)['ADDRESS']}:2377")
+        self.wait_for_managers(other, ["h1", "h2", "h3"])
+        self.assertIn("`shoal ca --rotate`", demoted.stderr)
+        self.assertIn("`shoal join-token --rotate worker`", removed.stderr)
 
     @slow
     def test_a_manager_is_demoted_leaves_is_removed_and_joins_again(self):
@@ -74,10 +86,7 @@ class Roles(ClusterTest):
         kept = Workload(self, "h1", "kept").attach("stays")
         reader = Workload(self, "h4", "reader").attach("stays")
         self.lab.shoal("h1", "node", "demote", "h3")
-        self.wait_for_own_role("h3", "worker")
         self.lab.shoal("h3", "leave")
-        wait_until(lambda: "down" in self.lab.shoal("h1", "node", "ls").stdout.lower(),
-                   "h3 is seen to be down")
         self.lab.shoal("h1", "node", "rm", "h3")
         self.assertNotIn("h3", self.roles("h1"))
         token = self.lab.shoal("h1", "join-token", "manager", "-q").stdout.strip()

@@ -102,7 +102,10 @@ class Interrupted(ClusterTest):
 
     def test_a_promotion_is_stopped_and_goes_on(self):
         self.join("h2")
-        self.lab.shoal("h1", "node", "promote", "h2")
+        self.start("h1", "node", "promote", "h2")
+        wait_until(lambda: self.lab.shoal("h1", "node", "inspect", "-f", "{{.Spec.Role}}",
+                                          "h2").stdout.strip() == "manager",
+                   "the role is stored", pause=0.01)
         self.stop("h2")
         self.lab("start", "h2")
         wait_until(lambda: self.lab.json("h2", "status", "--json")["Role"] == "manager",

@@ -85,7 +85,8 @@ class Shortages(ContainerdTest):
             return self.lab.shoal("h2", "node", "ls", check=False).returncode == 0
 
         with self.no_more_threads(pid):
-            self.lab.shoal("h1", "node", "promote", "h2")
+            late = self.lab.shoal("h1", "--timeout", "3", "node", "promote", "h2", check=False)
+            self.assertRegex(late.stderr, "h2 is not (a manager yet|connected)")
             wait_until(lambda: re.search("role, retrying.*start a thread", self.lab.log("h2", 50)),
                        "the promotion fails")
         wait_until(lambda: "Reachable" in self.lab.shoal("h1", "node", "ls").stdout, "it joins", 90)

@@ -39,7 +39,8 @@ class SwitchedOff(ClockTest):
     def test_all_nodes_come_back_with_the_roles_that_they_have_now(self):
         self.network("shop")
         self.lab("stop", "h5")
-        self.lab.shoal("h1", "node", "promote", "h5")
+        self.assertIn("becomes a manager when it returns",
+                      self.lab.shoal("h1", "node", "promote", "h5").stderr)
         self.lab("stop", "all")
         self.let_pass(200)
         self.lab("start", "all")

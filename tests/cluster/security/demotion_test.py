@@ -166,7 +166,9 @@ class LatePromotion(ClusterTest):
         self.lab.on("h2", "nft", "add table inet block; add chain inet block in "
                     "{ type filter hook input priority 0; }; "
                     "add rule inet block in tcp dport 2377 reject with tcp reset")
-        self.lab.shoal("h1", "node", "promote", "h2")
+        late = self.lab.shoal("h1", "--timeout", "5", "node", "promote", "h2", check=False)
+        self.assertEqual(late.returncode, 10, late.stderr)
+        self.assertIn("h2 is not a manager yet", late.stderr)
         wait_until(lambda: "role-change-failed" in self.codes(), "h2 warns", deadline=120)
         self.lab.on("h2", "nft", "delete table inet block")
         wait_until(lambda: "2 of 2 managers" in self.lab.shoal("h1", "raft", "status").stdout,
