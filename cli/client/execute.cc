@@ -272,9 +272,7 @@ class Executor {
     return inspect_nodes(client_, output_, command, out_);
   }
 
-  Status operator()(const NodeRoleCommand& command) {
-    return change_roles(client_, command, out_);
-  }
+  Status operator()(const NodeRoleCommand& command) { return change_roles(client_, command, out_); }
 
   Status operator()(const NodeUpdateCommand& command) {
     return update_node(client_, command, out_);

@@ -275,8 +275,8 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     Command command = SHOAL_TRY(control::update_service_once(store, request, wanted, draw()));
     if (!wanted.stopped &&
         std::get<UpdateService>(command.operation).run_state == RunState::kStopAndUpdate) {
-      warnings.push_back(
-          format("service {} stays stopped: start it with `shoal compose start`", stored->spec.name));
+      warnings.push_back(format("service {} stays stopped: start it with `shoal compose start`",
+                                stored->spec.name));
     }
     auto& response = response_of<shoal::control::UpdateServiceResponse>(*call);
     response.clear_warnings();

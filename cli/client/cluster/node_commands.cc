@@ -94,8 +94,8 @@ Status change_roles(Client& client, const NodeRoleCommand& command, std::string&
     request.add_fields("role");
     SHOAL_TRY(client.call(kUpdateNode, request));
     if (!command.promote && &name == &names.front()) std::cerr << kFormerManagerAdvice;
-    out +=
-        "Node " + name + (command.promote ? " promoted to a manager.\n" : " demoted to a worker.\n");
+    out += "Node " + name +
+           (command.promote ? " promoted to a manager.\n" : " demoted to a worker.\n");
   }
   return ok_status();
 }

@@ -4,6 +4,7 @@
 #include <sys/wait.h>
 #include <unistd.h>
 
+#include <algorithm>
 #include <cerrno>
 #include <csignal>
 #include <cstdio>
@@ -29,7 +30,7 @@ Result<std::map<std::string, services::Service>> stored_stack(Client& client,
   std::map<std::string, services::Service> out;
   for (const control::ServiceState& state : listed.services()) {
     const auto& labels = state.service().spec().labels();
-    const auto label = labels.find(worker::kStackLabel);
+    const auto label = labels.find(shoal::kStackLabel);
     if (label != labels.end() && label->second == stack) {
       out.emplace(state.service().id(), state.service());
     }

@@ -103,7 +103,8 @@ Report stopped_service_stays_stopped(World& world) {
   expect(db.run, db.move(first, {}).ok(), "the move of a stopped service fails");
   expect(db.run, !runs_within(db.run, 30s, name, 1), "the move starts a stopped service");
   expect(db.run, db.run.cluster.leader()->process().warnings().empty(), "a warning remains");
-  db.run.user.must(db.run.user.update(name, "start", [](manager::ServiceSpec& spec) { ++spec.task.force; }));
+  db.run.user.must(
+      db.run.user.update(name, "start", [](manager::ServiceSpec& spec) { ++spec.task.force; }));
   db.expect_recovery();
   expect(db.run, db.host() != first, "the database starts on its old node");
   return report_of(db.run);
