@@ -12,6 +12,8 @@ EXEMPT = {
     "base/runtime/spawn.cc": "it is that function",
     "cli/client/remote/ssh_tunnel.cc": "only the descriptors of the user's shell are open, and "
                                        "`-f <(command)` needs them",
+    "cli/client/system/stack_wait.cc": "only the descriptors of the user's shell are open, and "
+                                       "`-c <(command)` needs them",
     "worker/dns/server/test_net.cc": "only tests link it",
     "containers/logs/log_main.cc": "the parent exits, and the child takes its place",
 }
