@@ -16,7 +16,13 @@ PeerTracker::PeerTracker(WorkerContext& context, PeerLiveness& liveness, Peers& 
       kernel_(kernel),
       adopt_timer_(context.ports.make_timer()),
       return_timer_(context.ports.make_timer()) {
+  // A host that tries a backup has the gossip keys, and its leases would outrank those in use.
+  peers_.ignore_if([this](const NodeId& owner, const EndpointRecord& record) {
+    return record.rank.generation > context_.ports.generation() &&
+           !context_.catalogue().nodes().contains(owner);
+  });
   const auto on_change = [this](const AssignmentChange& change) {
+    if (change.nodes && peers_.reconsider()) kernel_.mark_dirty();
     std::set<NodeId> nodes;
     for (const BackendChange& backend : change.backends) nodes.insert(backend.either().node);
     for (const NodeId& node : nodes) {

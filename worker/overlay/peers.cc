@@ -48,14 +48,21 @@ dns::NameEntry name_entry(const NetworkId& network, const std::string& network_n
 
 void Peers::set_self(const Ip& self) {
   self_ = self;
+  reconsider();
+}
+
+bool Peers::reconsider() {
+  bool changed = false;
   for (auto& [where, entry] : std::exchange(ignored_, {})) {
-    upsert(where.first, entry.network_name, where.second, entry.owner, std::move(entry.record));
+    changed |=
+        upsert(where.first, entry.network_name, where.second, entry.owner, std::move(entry.record));
   }
+  return changed;
 }
 
 bool Peers::upsert(const NetworkId& network, const std::string& network_name,
                    const std::string& key, const NodeId& owner, EndpointRecord record) {
-  if (record.vtep == self_) {
+  if (record.vtep == self_ || (is_foreign_ && is_foreign_(owner, record))) {
     ignored_.insert_or_assign({network, key}, Ignored{network_name, owner, std::move(record)});
     return false;
   }

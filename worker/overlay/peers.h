@@ -40,6 +40,12 @@ class Peers {
 
   // This host moved. Entries that name its old VTEP now belong to the node that took that address.
   void set_self(const Ip& self);
+  // A record for which `is_foreign` returns true has no effect until reconsider() finds otherwise.
+  void ignore_if(std::function<bool(const NodeId&, const EndpointRecord&)> is_foreign) {
+    is_foreign_ = std::move(is_foreign);
+  }
+  // Applies the ignored records that count now. True when something changed for the data plane.
+  bool reconsider();
 
   // True when something changed for the data plane.
   bool upsert(const NetworkId& network, const std::string& network_name, const std::string& key,
@@ -128,11 +134,12 @@ class Peers {
   size_t count_ = 0;                    // of the other nodes' endpoints
   std::function<void(const std::string&)> on_local_;
   std::function<void(const NodeId&, const Ip&)> on_vtep_;
+  std::function<bool(const NodeId&, const EndpointRecord&)> is_foreign_;
   std::map<Place, const Known*> hidden_;
   std::map<Trait, std::set<Place>> hidden_by_;
   uint64_t last_revision_ = 0;
   std::map<NodeId, std::set<manager::TaskId>> kept_;  // with their backends
-  std::map<Place, Ignored> ignored_;                  // entries that name self_
+  std::map<Place, Ignored> ignored_;                  // foreign, or they name self_
 };
 
 // The name table's entry of an endpoint whose gossip key is `key`.
