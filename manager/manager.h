@@ -100,6 +100,8 @@ struct ManagerStatus {
     HostPort address;
   };
   std::optional<Successor> successor;
+  // It was restored from a backup, and the former managers go on (recovery/verdict.h).
+  bool paused = false;
   std::string error;  // why this manager takes no part or is not safe from a restart; else empty
   std::vector<HealthWarning> warnings;  // about managers that make no progress in raft
   bool halted = false;  // `error` is not about the disk, and `warnings` explains it.

@@ -69,6 +69,7 @@ ManagerStatus ManagerImpl::status() const {
     out.no_quorum = quorum_warning(quorum());
     out.cut_off = !quorum().lost();
   }
+  out.paused = succession_->is_paused();
   if (const ca::Successor* successor = succession_->successor()) {
     const auto address = HostPort::parse(successor->address());
     if (address) out.successor = ManagerStatus::Successor{successor->generation(), *address};

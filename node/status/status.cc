@@ -168,8 +168,8 @@ control::StatusResponse describe_status(const Context& c) {
 worker::OwnManager own_manager(const Context& c) {
   if (!c.manager)
     return {c.member.locked() && manager::Manager::has_successor(c.paths.manager_dir())};
-  const std::optional<uint64_t> generation = c.manager->manager().status().generation;
-  return {generation.has_value(), generation};
+  const manager::ManagerStatus status = c.manager->manager().status();
+  return {status.generation.has_value(), status.generation, status.paused};
 }
 
 bool knows_other_managers(const Context& c) {

@@ -203,10 +203,13 @@ Ports Assembly::worker_ports(const AssemblyConfig& config) {
 void Assembly::start_floating_ips(const AssemblyConfig& config) {
   const auto describe = [this, self = config.self] {
     const auto gates = worker_->sandboxes().table().named(manager::ingress_endpoint_name(self));
+    // A trial restore must leave the addresses to any live node that can serve them.
+    const bool paused = hooks_.own_manager && hooks_.own_manager().paused;
+    const bool has_mesh = !paused && std::ranges::any_of(gates, &SandboxEndpoint::attached);
     return FloatingIpNode{.self = self,
                           .will = participation().floating_ip_will(),
                           .has_session = session_->reachable(),
-                          .has_mesh = std::ranges::any_of(gates, &SandboxEndpoint::attached),
+                          .has_mesh = has_mesh,
                           .nodes = worker_->catalogue().nodes().size()};
   };
   floating_ips_ = std::make_unique<dataplane::FloatingIpClient>(

@@ -58,6 +58,7 @@ class SessionObserver {
 struct OwnManager {
   bool pins_generation = false;
   std::optional<uint64_t> generation;  // absent while the manager is locked
+  bool paused = false;                 // See ManagerStatus.
 };
 
 struct SessionClientConfig {
