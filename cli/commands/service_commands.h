@@ -38,7 +38,7 @@ struct ServiceUseCopyCommand {
   std::string service;
   std::string node;
   std::vector<std::string> copies;  // They were set aside.
-  uint32_t slot = 1;
+  uint32_t slot = 0;                // 0: the service's first slot
   bool detach = false;
 };
 struct ServiceScaleCommand {

@@ -98,7 +98,7 @@ class Builder {
     use->add_option("NODE", chosen->node, "Node ID or hostname")->required();
     use->add_option("COPY", chosen->copies,
                     "Volume or path that was set aside, to use in place of the present files");
-    use->add_option("--slot", chosen->slot, "Number of the replica (default 1)");
+    use->add_option("--slot", chosen->slot, "Number of the replica (default: the lowest)");
     add_following(use, chosen->detach);
   }
 

@@ -62,7 +62,7 @@ std::set<std::string> storage_of(const Project& project, const Facts& facts) {
     for (const Value& item : items_at(service, "volumes")) add_path(text_at(item, "source"));
   }
   for (const services::SlotHome& home : facts.homes) {
-    if (home.slot() != 1) continue;
+    if (!facts.is_of_first_slot(home)) continue;
     for (const auto& storage : home.storage()) names.insert(storage.second);
   }
   // The names of the volumes that stand in for anonymous ones depend on the images.

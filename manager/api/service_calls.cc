@@ -6,6 +6,7 @@
 #include "manager/api/cluster_api.h"
 #include "manager/api/listed_task.h"
 #include "manager/control/copy_choice.h"
+#include "manager/control/data_moves.h"
 #include "manager/control/files.h"
 #include "manager/control/kept_data.h"
 #include "manager/control/kept_secrets.h"
@@ -253,9 +254,10 @@ void ClusterApi::update_service(const CallPtr& call, const LeaderCalls::Call& no
     const Service* stored = SHOAL_TRY(store.find_service(wanted.service));
     std::vector<std::string> warnings;
     const auto& copies = asked.use_copy().copies();
-    const control::CopyChoice choice{
+    control::CopyChoice choice{
         asked.use_copy().node(), asked.use_copy().slot(), {copies.begin(), copies.end()}};
     if (wanted.spec && asked.has_use_copy()) {
+      if (choice.slot == 0) choice.slot = *control::present_slots(store, *stored).begin();
       warnings = SHOAL_TRY(
           control::prepare_copy_choice(store, *stored, choice, summarize_container, *wanted.spec));
     } else if (wanted.spec) {

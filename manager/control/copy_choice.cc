@@ -11,6 +11,7 @@
 #include "manager/control/data_moves.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_history.h"
+#include "manager/orchestrator/sole_slot.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/cluster_version.h"
 #include "model/data_ties.h"
@@ -306,7 +307,8 @@ void repin_declared(const Store& store, const Service& before, bool repeats_labe
   if ((pin.empty() || !is_project_server(next)) && std::ranges::any_of(constraints, is_new)) return;
   const std::map<uint32_t, NodeId> nodes = parse_service_labels(next).data_nodes;
   if (!repeats_label && nodes == parse_service_labels(before.spec).data_nodes) return;
-  const Node* const node = nodes.contains(1) ? store.node(nodes.at(1)) : nullptr;
+  const uint32_t slot = std::max(find_sole_slot(store, next), 1U);
+  const Node* const node = nodes.contains(slot) ? store.node(nodes.at(slot)) : nullptr;
   if (node != nullptr) constraints = repinned(constraints, *node);
 }
 

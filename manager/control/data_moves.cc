@@ -13,6 +13,7 @@
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/orchestrator/slot_homes.h"
+#include "manager/orchestrator/sole_slot.h"
 #include "manager/scheduler/scheduler.h"
 #include "manager/store/release_records.h"
 #include "model/data_ties.h"
@@ -287,7 +288,11 @@ std::set<uint32_t> present_slots(const Store& store, const Service& service) {
       if (task->desired != TaskState::kRemove) slots.insert(task->slot);
     }
   }
-  while (slots.size() > count) slots.erase(*slots.rbegin());
+  const uint32_t sole = find_sole_slot(store, service.spec);
+  if (sole != 0 && slots.size() < count) slots.insert(sole);
+  for (auto slot = slots.end(); slots.size() > count;) {
+    if (*--slot != sole) slot = slots.erase(slot);
+  }
   const size_t filled = std::min(count, slots.size() + kMaxSlotsWithoutTask);
   for (uint32_t slot = 1; slots.size() < filled; ++slot) slots.insert(slot);
   return slots;

@@ -8,6 +8,7 @@
 #include "manager/orchestrator/kept_layers.h"
 #include "manager/orchestrator/slot_history.h"
 #include "manager/orchestrator/slot_homes.h"
+#include "manager/orchestrator/sole_slot.h"
 #include "manager/store/cluster_version.h"
 #include "model/container/project.h"
 #include "model/project_data.h"
@@ -47,6 +48,16 @@ Result<std::vector<SlotRecord>> declared_records(const Store& store, const Servi
     // The label of a new service comes from a file, which may be older than a move.
     if (before != nullptr && knows_marks) set_chosen(store, spec, command.proposed_at, out.back());
   }
+  // The label must not lose its effect because the sole replica has another number.
+  const uint32_t sole = spec.replicas <= 1 ? find_sole_slot(store, spec) : 0;
+  if (sole == 0 || nodes.contains(sole) || !nodes.contains(1)) return out;
+  if (before != nullptr) {
+    return invalid_argument(
+        format("label shoal.data-nodes names slot 1, but the replica of service {} is in slot {}: "
+               "use {}={}",
+               spec.name, sole, sole, nodes.at(1).str()));
+  }
+  out.emplace_back(history.stored(sole)).sole = false;
   return out;
 }
 
@@ -60,8 +71,8 @@ std::vector<uint32_t> slots_needing(const Node& node, const Service& service,
   std::vector<uint32_t> out;
   for (const auto& [slot, own] : homes.all()) {
     // A released stable slot still returns to its node, if it can.
-    const bool returns =
-        homes.waits() && own.front().node == node.id && slot <= service.spec.replicas;
+    const bool returns = homes.waits() && own.front().node == node.id &&
+                         (slot <= service.spec.replicas || slot == homes.sole_slot());
     if (returns || std::ranges::any_of(own, is_here)) out.push_back(slot);
   }
   if (!homes.all().empty() && homes.all().size() >= service.spec.replicas) return out;
@@ -164,7 +175,8 @@ std::vector<std::string> inherited_volume_warnings(const Store& store, const Ser
                                                    const SummarizeContainer& summarize) {
   std::vector<std::string> out;
   if (!keeps_anonymous_volumes(service.spec)) return out;
-  const auto record = store.slot_records().find({service.spec.name, 1});
+  const uint32_t slot = std::max(find_sole_slot(store, service.spec), 1U);
+  const auto record = store.slot_records().find({service.spec.name, slot});
   if (record == store.slot_records().end()) return out;
   std::set<std::string> covered = summarize(service.spec.task).sourced_targets;
   for (const RecordedHome& home : record->second.homes) {

@@ -58,13 +58,15 @@ Standing backlog_standing(const Service& service, uint32_t slot) {
 
 // This follows plan_tasks(): the highest numbers go first, and pending tasks go before others
 // unless the slots are stable. It leaves the slots that wait for their data to that function.
-std::vector<TaskId> find_surplus(const Service& service, const std::vector<const Task*>& tasks) {
+std::vector<TaskId> find_surplus(const Service& service, const std::vector<const Task*>& tasks,
+                                 uint32_t sole_slot) {
   if (service.is_global()) return {};
-  const std::vector<Census> slots = take_census(service, tasks);
+  std::vector<Census> slots = take_census(service, tasks);
   const auto is_lone = [](const Census& slot) { return slot.lone != nullptr; };
   if (static_cast<size_t>(std::ranges::count_if(slots, is_lone)) <= kBacklogWindow) return {};
   const bool stable = parse_slot_labels(service.spec).stable;
   auto count = static_cast<size_t>(std::ranges::count(slots, true, &Census::counts));
+  if (sole_slot < slots.size()) slots[sole_slot] = {};
   std::vector<TaskId> surplus;
   for (auto slot = slots.rbegin(); slot != slots.rend(); ++slot) {
     const bool excess = slot->counts && count > service.spec.replicas;

@@ -24,7 +24,8 @@ std::optional<SlotKind> backlog_kind(const Store& store, const Service& service,
 Standing backlog_standing(const Service& service, uint32_t slot);
 
 // `tasks` are all tasks of the service. Returns at most kBacklogWindow tasks to remove, and none if
-// the backlog fits into one plan.
-std::vector<TaskId> find_surplus(const Service& service, const std::vector<const Task*>& tasks);
+// the backlog fits into one plan. It spares the task of `sole_slot` (sole_slot.h).
+std::vector<TaskId> find_surplus(const Service& service, const std::vector<const Task*>& tasks,
+                                 uint32_t sole_slot);
 
 }  // namespace shoal::manager

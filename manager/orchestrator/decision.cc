@@ -150,7 +150,9 @@ class Digester {
     const bool waits_for_home =
         (!homes.all().empty() || homes.has_one_writer()) &&
         std::ranges::any_of(tasks, [](const Task* task) { return is_pending(*task); });
-    if (waits_for_home || !homes.is_settled()) out.kind.reset();
+    // Every plan must know the sole slot. Slot 1 is the first of its kind, and so is never left
+    // out.
+    if (waits_for_home || !homes.is_settled() || homes.sole_slot() > 1) out.kind.reset();
     return out;
   }
 

@@ -11,6 +11,7 @@
 #include "manager/orchestrator/schedule.h"
 #include "manager/orchestrator/service_warnings.h"
 #include "manager/orchestrator/slot_history.h"
+#include "manager/orchestrator/sole_slot.h"
 #include "manager/orchestrator/stand_ins.h"
 #include "manager/store/file_versions.h"
 
@@ -42,6 +43,22 @@ UpdateService rollback_of(const Service& service, const TaskId& failed) {
   back.rollback_message =
       "update rolled back due to failure or early termination of task " + failed.str();
   return back;
+}
+
+// Returns the slot of a sole replica with data, or 0. A scale-down must have chosen that slot.
+uint32_t settled_sole_slot(const Service& service, const Decision& decision) {
+  const bool has_data = decision.homes.waits() || decision.homes.has_volumes();
+  if (service.spec.mode != ServiceMode::kReplicated || service.spec.replicas != 1 || !has_data ||
+      decision.plan.interim || decision.around.parked.replicas != 0) {
+    return 0;
+  }
+  uint32_t slot = 0;
+  for (const Task* task : decision.tasks) {
+    if (task->desired == TaskState::kRemove) continue;
+    if (slot != 0 && slot != task->slot) return 0;
+    slot = task->slot;
+  }
+  return slot;
 }
 
 }  // namespace
@@ -339,7 +356,8 @@ std::optional<Operation> Orchestrator::plan(const ServiceId& id, WallTime now) {
   }
   if (slots.may_have_surplus(service->spec.replicas)) {
     work_ += slots.size();
-    std::vector<TaskId> surplus = find_surplus(*service, store_.tasks_of(id));
+    std::vector<TaskId> surplus =
+        find_surplus(*service, store_.tasks_of(id), find_sole_slot(store_, service->spec));
     if (!surplus.empty())
       return Operation(ChangeTasks{.service = id, .remove = std::move(surplus)});
   }
@@ -433,6 +451,9 @@ std::optional<Operation> Orchestrator::carry_out(const Service& service, Decisio
   change.keep = std::move(plan.keep);
   change.update = std::move(plan.update);
   change.slots = records_that_fit(decision.homes.changed_records());
+  if (const uint32_t sole = settled_sole_slot(service, decision); sole != 0) {
+    mark_sole_slot(store_, service.spec.name, sole, change.slots);
+  }
   for (const TaskId& task : change.start) loads_.set_desired(task, TaskState::kRunning);
   for (const TaskId& task : change.stop) loads_.set_desired(task, TaskState::kShutdown);
   for (const TaskId& task : change.remove) loads_.set_desired(task, TaskState::kRemove);

@@ -32,6 +32,7 @@ void remove_slot(const Surroundings& around, Slots& slots, Slots::iterator victi
 }
 
 Standing standing_of(const Surroundings& around, uint32_t number, const Slot& slot, bool stable) {
+  if (number != 0 && number == around.sole_slot) return {number, kWorthOfSoleSlot};
   // Stable slots differ by their data, so users must be able to predict which ones go.
   if (stable) return {number};
   // So do slots that stay with their data, once they have any. The others go first.
@@ -85,9 +86,10 @@ void choose_slots(const Service& service, const Surroundings& around,
   };
   const size_t limit = std::min(replicas, slots.size() + kSlotsPerPlan);
   const bool stable = parse_slot_labels(service.spec).stable;
+  if (around.sole_slot != 0 && slots.size() < limit) add(around.sole_slot);
   if (slots.size() > replicas) {
     shrink(replicas, stable, around, slots, plan);
-  } else if (!stable && stops_first(service)) {
+  } else if (!stable && stops_first(service, around)) {
     // Under another number, a replica would start while the removed one is still stopping.
     for (const SlotKey& key : occupied) {
       if (slots.size() < limit) add(key.first);
@@ -176,7 +178,7 @@ void set_up_slots(const Service& service, const Surroundings& around, SlotFinder
     slot.ready_is_stuck =
         found.cannot_start(*slot.ready) && can_be_left_behind(service, around, *slot.ready);
   }
-  if (stops_first(service)) hold_back(found.occupied, found.slots, plan);
+  if (stops_first(service, around)) hold_back(found.occupied, found.slots, plan);
 }
 
 // Forgets the oldest ended tasks of a slot. As in Swarm, the limit includes the live tasks.

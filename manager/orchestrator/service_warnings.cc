@@ -228,8 +228,9 @@ std::optional<HealthWarning> recovering_task_warning(const Store& store, const S
     const std::string& name = service.spec.name;
     return HealthWarning{
         Code::kTaskRecovering,
-        "task " + name + ".1 on node " + store.node_name(task->node_id) +
-            " is unhealthy, and keeps running because it may be recovering its data",
+        format("task {}.{} on node {} is unhealthy, and keeps running because it may be "
+               "recovering its data",
+               name, task->slot, store.node_name(task->node_id)),
         "follow it with `shoal service logs -f " + name + "`"};
   }
   return std::nullopt;

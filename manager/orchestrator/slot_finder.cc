@@ -13,7 +13,7 @@ SlotFinder::SlotFinder(const Service& service, const Surroundings& around, WallT
       around_(around),
       now_(now),
       plan_(plan),
-      drains_late_(drains_late(service) && !around.one_writer) {}
+      drains_late_(drains_late(service) && !around.one_writer && !around.passes_on_volumes) {}
 
 void SlotFinder::add(const Task& task) {
   const bool outdated = task.revision != service_.revision;
@@ -32,7 +32,11 @@ void SlotFinder::add(const Task& task) {
       !is_evicted(task)) {
     return;
   }
-  if (outdated && (service_.is_job() || is_pending(task))) return remove(task);
+  if (outdated && (service_.is_job() || is_pending(task))) {
+    // The slot may have no other task, and a scale-down must not take that for its end.
+    if (task.slot != 0 && task.slot == around_.sole_slot) slots.try_emplace(key_of(service_, task));
+    return remove(task);
+  }
   Slot& slot = slots[key_of(service_, task)];
   if (task.desired != TaskState::kReady || task.is_over() || outdated) return add_to(slot, task);
   if (is_evicted(task) || slot.ready != nullptr) return remove(task);

@@ -8,6 +8,7 @@
 #include "base/types/strings.h"
 #include "manager/orchestrator/recovery_wait.h"
 #include "manager/orchestrator/slot_history.h"
+#include "manager/orchestrator/sole_slot.h"
 #include "manager/store/stable_addresses.h"
 #include "model/data_ties.h"
 #include "model/placement/constraint.h"
@@ -99,12 +100,17 @@ bool SlotHomes::is_anonymous_data(const std::string& key) const {
 }
 
 void SlotHomes::note_reported_storage(std::span<const Task* const> tasks) {
+  for (const Task* task : tasks) {
+    for (const auto& volume : task->status.anonymous_volumes) {
+      passes_on_volumes_ = passes_on_volumes_ || is_anonymous_data(anonymous_key(volume.first));
+    }
+  }
   // A service that was scaled down may have thousands of records, and most have only volumes.
   if (stays_ && container_.data_paths.empty() && !container_.writes_shared_volume) return;
   // An earlier slot or task may have had on a disk what the present one has on a server, and the
   // other way around. Both rules apply then.
   std::set<std::string> shared;
-  bool is_local = has_volumes();
+  bool is_local = has_volumes() || passes_on_volumes_;
   const auto note = [&](const std::string& key) {
     is_local = is_local || is_anonymous_data(key) || container_.data_paths.contains(key);
   };
@@ -116,7 +122,6 @@ void SlotHomes::note_reported_storage(std::span<const Task* const> tasks) {
   }
   for (const Task* task : tasks) {
     shared.insert(task->status.shared_paths.begin(), task->status.shared_paths.end());
-    for (const auto& volume : task->status.anonymous_volumes) note(anonymous_key(volume.first));
   }
   const auto is_shared = [&shared](const std::string& path) { return shared.contains(path); };
   one_writer_ =
@@ -157,6 +162,7 @@ void SlotHomes::find_homes(std::span<const Task* const> newest_first,
   SlotHistory history(store_, service_, summarize);
   for (const auto& [slot, tasks] : slots) {
     SlotHistory::Update update = history.update(slot, tasks);
+    if (update.record.sole && keeps_sole_slot(service_.spec)) sole_slot_ = slot;
     const std::set<NodeId> abandoned = abandoned_nodes(update.record);
     const auto has_ended = [&abandoned](const RecordedHome& home) {
       return home.released && abandoned.contains(home.node);

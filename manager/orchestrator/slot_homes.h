@@ -73,6 +73,10 @@ class SlotHomes {
     return writer.is_over() || !rules_of(phase_of(store_.node(writer.node_id))).answers;
   }
   bool has_volumes() const { return !container_.local_volumes.empty(); }
+  // Returns the slot that was last the sole replica (sole_slot.h), or 0 if it is not a known one.
+  uint32_t sole_slot() const { return sole_slot_; }
+  // Returns true if a task has an anonymous volume that the next task of its slot takes over.
+  bool passes_on_volumes() const { return passes_on_volumes_; }
   // Returns true if `shoal service move` can take all slots to another node.
   bool is_movable() const;
   // By slot, and newest first.
@@ -105,7 +109,7 @@ class SlotHomes {
   const std::vector<SlotRecord>& changed_records() const { return changed_records_; }
 
  private:
-  // Sets `stays_` and `one_writer_` by what the nodes have reported of a sole replica.
+  // Sets the rules that follow from what the nodes have reported of a sole replica.
   void note_reported_storage(std::span<const Task* const> tasks);
   bool is_anonymous_data(const std::string& key) const;
   // Adds the nodes that cannot confirm the end of a writer to `homes`.
@@ -123,7 +127,9 @@ class SlotHomes {
   bool stable_ = false;
   bool stays_ = false;  // with data on its node
   bool one_writer_ = false;
+  bool passes_on_volumes_ = false;
   bool records_ = false;  // Every slot gets a record.
+  uint32_t sole_slot_ = 0;
   std::map<uint32_t, std::vector<Home>> homes_;
   std::map<uint32_t, std::vector<const Task*>> writers_;
   std::map<uint32_t, NodeId> current_nodes_;  // of the slots that the service has now

@@ -1,4 +1,5 @@
 // The record of a slot's data outlives its service, and ends with its volume or a release.
+#include "manager/control/data_moves.h"
 #include "manager/control/slot_volumes.h"
 #include "manager/orchestrator/slot_homes_fixture.h"
 #include "manager/wire/store_wire.h"
@@ -73,6 +74,19 @@ class SlotRecordsTest : public SlotHomesTest {
     db_.labels[kDataNodesLabel] = "1=" + id_of<NodeId>(node).str();
   }
 
+  // Leaves one replica, in slot 2, and older data of slot 1 on h3. Returns the replica's node.
+  std::string keep_only_slot_2() {
+    start(false);
+    scale(2);
+    drain("h3");
+    opt_out();
+    scale(1);
+    db_.labels.clear();
+    deploy();
+    set_availability("h3", Availability::kActive);
+    return current(2).node;
+  }
+
   int created_ = 0;
 };
 
@@ -84,6 +98,43 @@ TEST_F(SlotRecordsTest, ARedeployedStableSlotWaitsForItsDrainedNode) {
   set_availability("h3", Availability::kActive);
   pass(3);
   EXPECT_EQ(current().node, "h3");
+}
+
+TEST_F(SlotRecordsTest, ASoleReplicaReturnsToItsSlot) {
+  const std::string node = keep_only_slot_2();
+  ASSERT_NE(node, "");
+  const auto expect_slot_2 = [&](const char* after) {
+    EXPECT_EQ(running(), (std::map<std::string, size_t>{{node, 1}})) << after;
+    EXPECT_EQ(current(2).node, node) << after;
+  };
+  scale(0);
+  EXPECT_THAT(control::present_slots(store_, service()), ElementsAre(2U));
+  scale(1);
+  expect_slot_2("no replica");
+  for (const uint32_t replicas : {3U, 2U, 1U}) scale(replicas);
+  expect_slot_2("more replicas");
+  redeploy();
+  EXPECT_EQ(current(2).node, node);
+  EXPECT_EQ(current(1).node, "");
+}
+
+TEST_F(SlotRecordsTest, AScaleDownWithAnUpdateKeepsTheSoleSlotThatWaits) {
+  start(false);
+  scale(0);
+  drain("h3");
+  scale(2);
+  db_.task.image = "web:2";
+  scale(1);
+  EXPECT_THAT(running(), IsEmpty());
+  EXPECT_THAT(codes(), ElementsAre("slot-waiting"));
+}
+
+TEST_F(SlotRecordsTest, TheLabelDoesNotMissASoleReplicaInAnotherSlot) {
+  keep_only_slot_2();
+  declare("h3");
+  EXPECT_THAT(deploy(), HasSubstr("is in slot 2: use 2="));
+  redeploy();
+  EXPECT_EQ(current(1).node, "h3");
 }
 
 TEST_F(SlotRecordsTest, OtherSlotsReturnIfTheyCanAndWarnOtherwise) {

@@ -23,6 +23,10 @@ inline bool is_older(const Task& a, const Task& b) {
 
 // Returns true if a slot's task must have ended before its replacement starts.
 bool stops_first(const Service& service);
+// As above, but also true if the service's storage overrules start-first.
+inline bool stops_first(const Service& service, const Surroundings& around) {
+  return around.passes_on_volumes || stops_first(service);
+}
 
 inline bool is_pending(const Task& task) { return task.status.state == TaskState::kPending; }
 
@@ -59,6 +63,7 @@ struct Slot {
 using Slots = std::map<SlotKey, Slot>;
 
 inline constexpr int kWorthOfUnstarted = 1;
+inline constexpr int kWorthOfSoleSlot = 5;  // above all results of worth_of()
 
 // Ranks the loss if the slot's tasks stop. Slots with a lower number are given up first.
 inline int worth_of(const Surroundings& around, const Slot& slot) {

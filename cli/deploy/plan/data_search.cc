@@ -65,7 +65,7 @@ class DataSearch {
     const bool mounted = has_mount(draft_.deployed, storage_.source);
     const services::SlotHome* newest = nullptr;
     for (const services::SlotHome& home : facts_.homes) {
-      if (home.slot() != 1 || !has_storage(home, storage_.name)) continue;
+      if (!has_storage(home, storage_.name) || !facts_.is_of_first_slot(home)) continue;
       if (mounted && home.service() == draft_.service.name)
         return {home.node_id(), home.released()};
       if (!is_shared_with(home.service(), home.node_id())) continue;

@@ -25,6 +25,13 @@ const Deployed* Facts::service(const std::string& name) const {
   return found == services.end() ? nullptr : &found->second;
 }
 
+uint32_t Facts::first_slot(const std::string& service) const {
+  for (const services::SlotHome& each : homes) {
+    if (each.sole() && each.service() == service) return each.slot();
+  }
+  return 1;
+}
+
 const services::SlotHome* Facts::home(const std::string& service, uint32_t slot) const {
   for (const services::SlotHome& each : homes) {
     if (each.service() == service && each.slot() == slot) return &each;

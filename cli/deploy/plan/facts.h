@@ -131,8 +131,16 @@ struct Facts {
   const manager::Node* node(std::string_view id) const;
   std::string hostname(std::string_view id) const;
   const Deployed* service(const std::string& name) const;
-  // Returns the slot's newest home, or null.
-  const services::SlotHome* home(const std::string& service, uint32_t slot = 1) const;
+  // Returns the slot in which the service runs if it has one replica.
+  uint32_t first_slot(const std::string& service) const;
+  bool is_of_first_slot(const services::SlotHome& each) const {
+    return each.sole() || (each.slot() == 1 && first_slot(each.service()) == 1);
+  }
+  // These two return the slot's newest home, or null.
+  const services::SlotHome* home(const std::string& service, uint32_t slot) const;
+  const services::SlotHome* home(const std::string& service) const {
+    return home(service, first_slot(service));
+  }
 };
 
 // Adds the CPUs and the memory that `tasks` tasks of a service reserve.

@@ -66,8 +66,9 @@ std::string named_data_node(Draft& draft) {
     return "";
   }
   std::string node;
+  const std::string key = format("{}=", facts.first_slot(draft.service.name));
   for (const std::string_view entry : split_words(label, ", ")) {
-    if (entry.starts_with("1=")) node = entry.substr(2);
+    if (entry.starts_with(key)) node = entry.substr(key.size());
   }
   // The label may have stayed in the file since before a move.
   const services::SlotHome* const home = facts.home(draft.service.name);
@@ -322,16 +323,23 @@ class Group {
     if (node.empty() || !member.has_slots() || has_opted_out(member)) return;
     if (!data_nodes_in_file(member).empty() || (!is_named_ && !may_declare(member, node))) return;
     if (member.volumes.empty() && member.data_binds.empty() && part.spread_volumes.empty()) return;
+    const uint32_t first = facts_.first_slot(member.service.name);
+    const bool has_own_volumes = std::ranges::any_of(member.volumes, &LocalVolume::per_replica);
+    // The search has looked for the own volumes of slot 1 only.
     const bool tells_first = (declares_ || member.deployed == nullptr) &&
+                             (first == 1 || !has_own_volumes) &&
                              (!pinned || (!member.volumes.empty() && can_be_stable(member)));
-    std::string label = tells_first ? "1=" + node : "";
+    std::string label = tells_first ? format("{}={}", first, node) : "";
     // A replica with volumes of its own must go on waiting for them.
-    const bool all_move = pinned && std::ranges::none_of(member.volumes, &LocalVolume::per_replica);
+    const bool all_move = pinned && !has_own_volumes;
     for (const services::SlotHome& home : facts_.homes) {
       if (&home != facts_.home(member.service.name, home.slot()) || home.node_id() == node)
         continue;
-      if (!part.spread_volumes.empty() || (home.slot() == 1 ? tells_first : !all_move)) continue;
-      if (home.slot() > 1 && !declares_) continue;
+      if (!part.spread_volumes.empty() || (home.slot() == first ? tells_first : !all_move))
+        continue;
+      if (home.slot() != first && !declares_) continue;
+      // The managers would take slot 1 for the sole replica.
+      if (home.slot() == 1 && first != 1 && member.replicas() <= 1) continue;
       label += format("{}{}={}", label.empty() ? "" : ",", home.slot(), node);
     }
     if (!label.empty()) put_entry(member.service.spec, "Labels", manager::kDataNodesLabel, label);

@@ -297,6 +297,16 @@ TEST_F(ComposePlacement, DataOnARemovedNodeNeedsAReleaseOrAChoice) {
   for (const char* key : {"db", "other"}) EXPECT_EQ(placed(key), "stable data=h3 pin=h3");
 }
 
+TEST_F(ComposePlacement, ABindIsFoundWhereTheSoleReplicaHadIt) {
+  load(mounting("db", kBind));
+  record("former", 3, "/p/dir");
+  services::SlotHome& home = record("former", 2, "/p/dir");
+  home.set_slot(2);
+  home.set_sole(true);
+  add_files(1, "/p/dir");
+  EXPECT_EQ(placed("db"), "pin=h2");
+}
+
 TEST_F(ComposePlacement, ABindIsFoundAfterItsServiceWasRemovedOrRenamed) {
   load(mounting("db", kBind));
   record("former", 2, "/p/dir");

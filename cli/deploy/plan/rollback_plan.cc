@@ -65,7 +65,7 @@ class ReturnStack {
       }
       const Deployed* const deployed = facts_.service(service.name);
       if (deployed == nullptr) {
-        send_to_data(service.spec);
+        send_to_data(service.name, service.spec);
       } else if (!is_deployed_for(*deployed, stack_.name)) {
         refuse("service " + service.name + " exists outside this project; rename or remove it");
       } else {
@@ -141,7 +141,7 @@ class ReturnStack {
   }
 
   // A later release has removed the service, and its data may have moved under another name.
-  void send_to_data(Value& spec) {
+  void send_to_data(const std::string& name, Value& spec) {
     for (const char* key : {manager::kDataNodesLabel, manager::kReleaseLabel}) {
       migrate::drop_entry(spec, "Labels", key);
     }
@@ -149,7 +149,8 @@ class ReturnStack {
     Value::Array mounts = items_at(spec, kMountsPath);
     for (Value& mount : mounts) {
       for (const services::SlotHome& home : facts_.homes) {
-        if (home.slot() != 1 || !home.storage().contains(text_at(mount, "Source"))) continue;
+        if (!home.storage().contains(text_at(mount, "Source"))) continue;
+        if (!facts_.is_of_first_slot(home)) continue;
         if (newest == nullptr || home.since() > newest->since()) newest = &home;
         // A directory that has gone since must not come back empty.
         if (text_at(mount, "Type") == "bind") put(mount, "BindOptions.CreateMountpoint", false);
@@ -161,7 +162,8 @@ class ReturnStack {
     put(spec, kConstraintsPath,
         array_of(manager::repinned(texts_at(spec, kConstraintsPath), *node)));
     if (at(spec, "Mode.Replicated").is_null()) return;
-    put_entry(spec, "Labels", manager::kDataNodesLabel, "1=" + node->id.str());
+    put_entry(spec, "Labels", manager::kDataNodesLabel,
+              format("{}={}", facts_.first_slot(name), node->id.str()));
   }
 
   bool is_bound_file(const std::string& name) const {

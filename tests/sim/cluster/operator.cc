@@ -289,7 +289,6 @@ Operator::Outcome Operator::use_copy(const std::string& service, HostIndex host)
     ++spec.task.force;
     copies::CopyChoice& choice = *message.mutable_use_copy();
     choice.set_node(node.str());
-    choice.set_slot(1);
     *choice.mutable_spec() = manager::wire::to_wire(spec);
   };
   return change(service, "use the copy on " + host_name(host) + " for", complete);
