@@ -57,6 +57,20 @@ class LiveFleet final : public Fleet {
     return hosts;
   }
 
+  Result<MovedPaths> moved_paths(const std::set<std::string>& paths) override {
+    control::ListServicesRequest request;
+    for (const std::string& path : paths) request.add_locate_volumes(path);
+    const auto located = SHOAL_TRY(client_.call(kListServices, request));
+    MovedPaths moved;
+    for (const copies::NodeCopies& report : located.located_copies()) {
+      for (const copies::DataCopy& copy : report.copies()) {
+        if (copy.state() != copies::DataCopy::OUTDATED) continue;
+        moved[{copy.name(), report.node_id()}] = copy.moved_to();
+      }
+    }
+    return moved;
+  }
+
   StepResults try_steps(const Steps& steps) override {
     std::map<const Host*, Result<RemoteStep>> begun;
     for (const auto& [host, step] : steps) {

@@ -30,6 +30,7 @@ class Fleet {
   virtual Engine& shoal() = 0;
   // Returns Shoal's nodes with their names, IDs and problems.
   virtual Result<std::vector<Host>> nodes() = 0;
+  virtual Result<MovedPaths> moved_paths(const std::set<std::string>& paths) = 0;
   // Waits until the nodes have had the time to report new problems.
   virtual void wait_for_warnings() = 0;
   // The steps run concurrently. This waits for all of them. Each error names its host.

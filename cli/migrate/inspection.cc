@@ -151,6 +151,11 @@ Result<Situation> inspect_fleet(Fleet& fleet, const MigrateCommand& command,
     for (Service& each : situation.swarm.services) each.slots = count_slots(each, situation);
     examine_hosts(fleet, scope, command.action, situation);
   }
+  if (command.action == MigrateCommand::Action::kRollback) {
+    std::set<std::string> paths;
+    for (const Service* service : scope.services) paths.merge(writable_binds(service->spec));
+    if (!paths.empty()) situation.moved_paths = SHOAL_TRY(fleet.moved_paths(paths));
+  }
   note_unseen_nodes(situation);
   return situation;
 }

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/migrate/clusters.h"
 #include "cli/migrate/inspection.h"
 #include "cli/migrate/plan/safeguards.h"
@@ -15,24 +16,30 @@ constexpr uint64_t kStopSeconds = 120;
 constexpr uint64_t kNanosecondsPerSecond = 1'000'000'000;
 
 // Such a task has no running container yet, but may get one before its node learns of the stop.
-bool may_still_start(const Value& task, const Situation& situation) {
+bool may_still_start(const Value& task, const Situation& situation, bool in_shoal) {
   static const std::set<std::string> kBeforeRunning = {"assigned", "accepted", "preparing", "ready",
                                                        "starting"};
-  const Value* const node = situation.swarm.node(text_at(task, "NodeID"));
+  const std::string id = text_at(task, "NodeID");
+  const Value* const node = (in_shoal ? *situation.shoal : situation.swarm).node(id);
   return kBeforeRunning.contains(text_at(task, "Status.State")) && node != nullptr &&
          text_at(*node, "Status.State") == "ready" &&
-         situation.host_in_swarm(text_at(*node, "ID")) != nullptr;
+         (in_shoal ? situation.host_in_shoal(id) : situation.host_in_swarm(id)) != nullptr;
 }
 
-Status wait_for_starting_tasks(Engine& swarm, const Situation& situation, const Service& service) {
+Status wait_for_starting_tasks(Engine& engine, const Situation& situation, const Service& service,
+                               bool in_shoal) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(kStopSeconds);
-  const auto starts = [&situation](const Value& task) { return may_still_start(task, situation); };
+  const auto starts = [&](const Value& task) {
+    return text_at(task, "ServiceID") == service.id && may_still_start(task, situation, in_shoal);
+  };
   while (true) {
-    const Value::Array tasks = SHOAL_TRY(tasks_of(swarm, service.id));
-    if (std::ranges::none_of(tasks, starts)) return ok_status();
-    if (!swarm.pause_before(deadline)) {
-      return deadline_exceeded("a task of " + service.name + " is still starting in Swarm after " +
-                               std::to_string(kStopSeconds) + " seconds");
+    // Shoal's service has been removed, and so a filter cannot name it.
+    const std::string filter = in_shoal ? "" : "?" + filter_query("service", service.id);
+    const Value tasks = SHOAL_TRY(engine.get("/tasks" + filter));
+    if (std::ranges::none_of(items_at(tasks, ""), starts)) return ok_status();
+    if (!engine.pause_before(deadline)) {
+      return deadline_exceeded(format("a task of {} is still starting in {} after {} seconds",
+                                      service.name, in_shoal ? "Shoal" : "Swarm", kStopSeconds));
     }
   }
 }
@@ -83,7 +90,10 @@ Steps Migration::on_every_host(const Value& step) const {
 Status Migration::wait_until_stopped(const Group& services, bool in_shoal) {
   uint64_t grace = 0;
   for (const Service* service : services) {
-    if (!in_shoal) SHOAL_TRY(wait_for_starting_tasks(swarm(), situation_, *service));
+    const Service* const own = in_shoal ? target().service(service->name) : service;
+    if (own != nullptr) {
+      SHOAL_TRY(wait_for_starting_tasks(in_shoal ? shoal() : swarm(), situation_, *own, in_shoal));
+    }
     grace = std::max(grace, number_at(service->spec, "TaskTemplate.ContainerSpec.StopGracePeriod"));
   }
   const Value step =

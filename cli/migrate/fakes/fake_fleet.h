@@ -46,6 +46,9 @@ class FakeFleet final : public Fleet {
   Engine& swarm() override { return old_cluster.daemons[0]; }
   Engine& shoal() override { return new_cluster.daemons[0]; }
   void wait_for_warnings() override {}
+  Result<MovedPaths> moved_paths(const std::set<std::string>& /*paths*/) override {
+    return MovedPaths();
+  }
   Result<std::string> registry_auth(const std::string& /*image*/) override { return std::string(); }
   bool ask(const std::string& /*warning*/) override {
     if (before) before("prompt");

@@ -2,6 +2,7 @@
 
 #include <algorithm>
 
+#include "base/types/format.h"
 #include "cli/migrate/plan/copies.h"
 #include "cli/migrate/plan/data_nodes.h"
 #include "cli/migrate/plan/placement.h"
@@ -11,6 +12,37 @@
 
 namespace shoal::cli::migrate {
 namespace {
+
+// Without a task in Shoal, only the marks show that the service's bound files have left a node.
+// `nodes` are in the Swarm.
+std::vector<std::string> follow_moves(std::vector<std::string> nodes, const Service& service,
+                                      const Situation& situation, Remarks& remarks) {
+  const std::set<std::string> paths = writable_binds(service.spec);
+  const auto successor_of = [&](const Host& host) -> const std::string* {
+    for (const std::string& path : paths) {
+      const auto moved = situation.moved_paths.find({path, host.shoal_node});
+      if (moved != situation.moved_paths.end()) return &moved->second;
+    }
+    return nullptr;
+  };
+  for (std::string& node : nodes) {
+    const Host* host = situation.host_in_swarm(node);
+    for (size_t moves = 0; host != nullptr; ++moves) {
+      node = host->swarm_node;
+      const std::string* const next = successor_of(*host);
+      if (next == nullptr || situation.is_given_up(*next)) break;
+      host = moves < situation.hosts.size() ? situation.host_in_shoal(*next) : nullptr;
+      if (host != nullptr) continue;
+      const std::string name = hostname_of(*situation.shoal, *next);
+      remarks.refusals.push_back(
+          format("The bound files of {} have moved to {}, which is not in the Swarm or does not "
+                 "answer. Bring it into the Swarm. If it is lost, pass `--give-up {}` to start "
+                 "from the older files on {}.",
+                 service.name, name, name, hostname_of(situation.swarm, node)));
+    }
+  }
+  return nodes;
+}
 
 // A task may have gone to another node since the move, and then that node has the newest data.
 void follow_data(const Service* own, const Situation& situation, Service& service,
@@ -183,6 +215,10 @@ Return plan_return(const Situation& situation, const Scope& scope, const Group& 
     returning.phase = Phase::kReturning;
     if (own != nullptr) note_lost_extensions(*own, plan.remarks);
     follow_data(own, situation, returning, plan.remarks);
+    // Before the service has run in Shoal, a mark may be left from an earlier migration.
+    if (service->phase == Phase::kMoved && (own == nullptr || own->running == 0)) {
+      returning.nodes = follow_moves(std::move(returning.nodes), *service, situation, plan.remarks);
+    }
     review_ports(returning, situation.swarm, "Swarm", plan.remarks);
     check_nodes(situation, returning, plan.remarks);
   }

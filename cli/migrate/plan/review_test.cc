@@ -229,6 +229,20 @@ TEST_F(MigrationReview, ARollbackNamesTheSettingsThatSwarmLacks) {
             "web starts in Swarm without these settings, which only Shoal has: Privileged.");
 }
 
+TEST_F(MigrationReview, ARollbackFollowsAMovedBindWithoutATask) {
+  const Value document = service_document(
+      "db", "", {{kMountsPath, R"([{"Type": "bind", "Source": "/srv/db/", "Target": "/data"}])"}});
+  add_stopped_service(document, "1", Phase::kMoved);
+  shoal_->services.push_back(read_service(document, {}).value());
+  const auto plan = [this] { return plan_return(situation_, scope(), scope().services); };
+  EXPECT_EQ(listed(plan().to_start.at(0).nodes), id_of("s1"));
+  situation_.moved_paths[{"/srv/db", id_of("n1")}] = id_of("n2");
+  situation_.moved_paths[{"/srv/db", id_of("n2")}] = id_of("n3");
+  EXPECT_EQ(listed(plan().to_start.at(0).nodes), id_of("s3"));
+  situation_.hosts.pop_back();
+  EXPECT_THAT(listed(plan().remarks.refusals), ::testing::HasSubstr("pass `--give-up h3`"));
+}
+
 TEST_F(MigrationReview, ARollbackFollowsTheDataToWhereTheTaskLastRan) {
   const Value document = service_document("db", "", {{kMountsPath, volume_mount("data")}});
   add_stopped_service(document, "1", Phase::kMoved);

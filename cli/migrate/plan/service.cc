@@ -2,6 +2,7 @@
 
 #include <algorithm>
 #include <array>
+#include <filesystem>
 #include <map>
 
 #include "base/template/template.h"
@@ -167,6 +168,18 @@ void add_constraint(Value& spec, std::string constraint) {
   Value::Array constraints = items_at(spec, kConstraintsPath);
   constraints.emplace_back(std::move(constraint));
   put(spec, kConstraintsPath, std::move(constraints));
+}
+
+std::set<std::string> writable_binds(const Value& spec) {
+  std::set<std::string> paths;
+  for (const Value& mount : items_at(spec, kMountsPath)) {
+    if (text_at(mount, "Type") != "bind" || flag_at(mount, "ReadOnly")) continue;
+    paths.insert(std::filesystem::path(text_at(mount, "Source") + "/")
+                     .lexically_normal()
+                     .parent_path()
+                     .string());
+  }
+  return paths;
 }
 
 std::vector<std::string> networks_of(const Service& service) {

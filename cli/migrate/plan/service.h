@@ -73,6 +73,8 @@ Value stopped_spec(const Service& service);
 bool is_replicated(const Value& spec);
 bool has_constraint(const Value& spec, std::string_view constraint);
 void add_constraint(Value& spec, std::string constraint);
+// Returns the sources of the binds that are not read-only.
+std::set<std::string> writable_binds(const Value& spec);
 // Returns the networks' IDs.
 std::vector<std::string> networks_of(const Service& service);
 

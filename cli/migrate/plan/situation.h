@@ -1,6 +1,7 @@
 // What a command has read from the two clusters and their hosts, and which part of it is to move.
 #pragma once
 
+#include <map>
 #include <optional>
 #include <set>
 #include <string>
@@ -75,6 +76,9 @@ struct Choices {
   std::set<std::string> discard_anonymous;  // services
 };
 
+// The node of Shoal that got the data of each outdated path, by the path and the node that has it.
+using MovedPaths = std::map<std::pair<std::string, std::string>, std::string>;
+
 struct Situation {
   Cluster swarm;
   std::optional<Cluster> shoal;
@@ -83,6 +87,7 @@ struct Situation {
   // Shoal's other nodes, which are silent or not in the Swarm. `shoal` is null for a silent one.
   std::vector<Host> outsiders;
   Choices choices;
+  MovedPaths moved_paths{};  // only for a rollback
 
   // `node` is an ID in either cluster.
   bool is_given_up(const std::string& node) const;
