@@ -1,6 +1,7 @@
 #include "api/backend/name_precedence.h"
 
 #include "base/runtime/system_ports.h"
+#include "base/types/error_reason.h"
 #include "base/types/format.h"
 #include "model/quote.h"
 #include "proto/control.pb.h"
