@@ -435,7 +435,7 @@ TEST(LifecycleCore, ARestartWaitsForTheOwnerWithoutUsingARetry) {
   for (int i = 0; i < 3; ++i) bench.fail(Step::Kind::kPrepare, absent).after(1min);
   EXPECT_EQ(bench.state.phase, Phase::kRestarting);
   EXPECT_EQ(bench.feed(OwnersRun{}).state.phase, Phase::kRunning);
-  EXPECT_EQ(bench.state.restarts, 1);
+  EXPECT_EQ(bench.state.restarts, 1U);
 }
 
 TEST(LifecycleCore, AStopBetweenTheHalvesOfARestartReleasesTheLeases) {
