@@ -37,24 +37,26 @@ const common::Endpoint* endpoint_named(const control::ListEndpointsResponse& all
   return by_alias;
 }
 
-// Unlike a name, an ID means one container in the whole cluster.
-std::optional<ContainerPlace> place_of_id(Client& client, const std::string& typed,
-                                          const std::string& except_hostname) {
+// Only its node knows a container that is stopped or on no overlay. Such a name may exist on each
+// host, so with --node, only an ID is looked for elsewhere.
+std::optional<ContainerPlace> search_all_nodes(Client& client, const std::string& typed,
+                                               const std::string& except_hostname, bool by_name) {
   constexpr size_t kShortIdDigits = 12;
-  if (typed.size() < kShortIdDigits ||
-      typed.find_first_not_of("0123456789abcdef") != std::string::npos) {
-    return std::nullopt;
-  }
+  const bool is_id = typed.size() >= kShortIdDigits &&
+                     typed.find_first_not_of("0123456789abcdef") == std::string::npos;
+  if (!is_id && !by_name) return std::nullopt;
   resources::FindContainersRequest request;
   request.mutable_list()->set_all(true);
   resources::Filter& filter = *request.add_filters();
-  filter.set_key("id");
-  filter.set_value(typed);
+  filter.set_key(is_id ? "id" : "name");
+  filter.set_value(is_id ? typed : format("^{}$", typed));
   const Result<ClusterContainers> listed = list_on_all_nodes(client, request);
-  if (!listed || listed->entries.empty()) return std::nullopt;
-  const std::string& hostname = listed->entries.front().hostname;
-  if (hostname == except_hostname) return std::nullopt;
-  return ContainerPlace{format("{} is on node {}", typed, hostname), false, hostname, typed};
+  if (!listed) return std::nullopt;
+  for (const auto& [hostname, container] : listed->entries) {
+    if (hostname == except_hostname || (!is_id && container.spec().name() != typed)) continue;
+    return ContainerPlace{format("{} is on node {}", typed, hostname), false, hostname, typed};
+  }
+  return std::nullopt;
 }
 
 // `node` is the value of --node.
@@ -73,7 +75,10 @@ std::optional<ContainerPlace> find_container_place(const std::string& socket,
   }
   const auto all = client.call(kListEndpoints, control::ListEndpointsRequest());
   const common::Endpoint* const found = all ? endpoint_named(*all, typed, asked->id()) : nullptr;
-  if (found == nullptr) return place_of_id(client, typed, asked->description().hostname());
+  if (found == nullptr || found->spec().name() != typed) {
+    auto place = search_all_nodes(client, typed, asked->description().hostname(), node.empty());
+    if (place || found == nullptr) return place;
+  }
   const auto owner = hinted_node(client, found->node_id());
   if (!owner) return std::nullopt;
   const std::string& hostname = owner->description().hostname();

@@ -1,5 +1,5 @@
 // Finds the node of a container that a command did not find. An overlay knows the names of its
-// containers, and a manager can ask all nodes for an ID.
+// containers, and a manager can ask all nodes for the others.
 #pragma once
 
 #include <string>

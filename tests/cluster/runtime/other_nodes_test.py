@@ -174,9 +174,10 @@ class OtherNodes(DockerTest):
                       self.shoal("stop", "db", code=NOT_FOUND).stderr)
         self.assertIn("db is on node h3: run the command on that node",
                       self.shoal("logs", "db", host="h4", code=NOT_FOUND).stderr)
-        for host in ("h2", "h4"):
-            self.assertEqual(self.shoal("logs", "first", host=host, code=NOT_FOUND).stderr,
-                             "shoal: No such container: first: see `shoal ps -a`\n")
+        self.assertIn("first is on node h1", self.shoal("logs", "first", code=NOT_FOUND).stderr)
+        for host, name in (("h2", "firs."), ("h4", "first")):
+            self.assertEqual(self.shoal("logs", name, host=host, code=NOT_FOUND).stderr,
+                             f"shoal: No such container: {name}: see `shoal ps -a`\n")
 
     def test_a_container_is_controlled_from_a_manager(self):
         def on_h3(verb, *rest, code=0):
@@ -232,16 +233,18 @@ class OtherNodes(DockerTest):
         for host, words, text in (("h2", ["db"], "db is on node h3"),
                                   ("h4", ["db"], "db is on node h3"),
                                   ("h2", [idle], "with `--node h3`"),
+                                  ("h2", ["idle"], "with `--node h3`"),
+                                  ("h2", ["first"], "with `--node h1`"),
                                   ("h2", ["--node", "h4", "db"], "with `--node h3`"),
                                   ("h2", ["--node", "h9", "db"], "no such node")):
             with self.subTest(host=host, words=words):
                 done = self.shoal("rm", "-f", *words, host=host, code=NOT_FOUND)
                 self.assertEqual(done.stdout, "")
                 self.assertIn(text, done.stderr)
-        for flags in ((), ("--node", "h3")):
-            done = self.shoal("rm", "-f", *flags, "none")
+        for words in (["none"], ["--node", "h3", "none"], ["--node", "self", "idle"]):
+            done = self.shoal("rm", "-f", *words)
             self.assertEqual(done.stdout, "")
-            self.assertIn("No such container: none", done.stderr)
+            self.assertIn(f"No such container: {words[-1]}", done.stderr)
 
     def test_a_worker_is_refused(self):
         for verb, *rest in COMMANDS:
