@@ -55,6 +55,8 @@ class Exchange {
   int peer_pid() const;
   // Returns N of the path's prefix /v1.N, or kNewestApiVersion if it has none.
   int api_version() const;
+  // Returns true if that N has a leading zero (api/view/api_version.h).
+  bool has_padded_version() const;
   // These return an empty string for what is missing. Query values and id() are valid UTF-8.
   std::string header(std::string_view name) const;
   std::string query(std::string_view name) const;

@@ -10,4 +10,8 @@ inline constexpr int kNewestApiVersion = 49;
 // with Docker's releases, and some would refuse Shoal's own number as too old.
 inline constexpr char kEngineVersion[] = "28.1.0";
 
+// `shoal compose run` has Compose send this header, which lets it work beside a deployed project.
+// Compose before 2.29 cannot add a header. It gets an API version with a leading zero instead.
+inline constexpr char kOneOffHeader[] = "X-Shoal-One-Off";
+
 }  // namespace shoal::api::docker

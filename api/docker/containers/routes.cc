@@ -4,6 +4,7 @@
 #include <string>
 #include <vector>
 
+#include "api/docker/containers/compose_guard.h"
 #include "api/docker/containers/lookup.h"
 #include "api/docker/containers/version_rules.h"
 #include "api/view/container_documents.h"
@@ -76,6 +77,7 @@ Status get_container_list(Exchange& exchange) {
   resources::FindContainersRequest request;
   request.mutable_list()->set_all(exchange.query_bool("all") || limit > 0);
   SHOAL_TRY(exchange.filters(*request.mutable_filters()));
+  SHOAL_TRY(check_compose_list(exchange, request));
   containers::ListResponse found =
       SHOAL_TRY(exchange.call(rpc::kFindContainers, std::move(request)));
   auto& all = *found.mutable_containers();

@@ -112,6 +112,8 @@ int Exchange::peer_pid() const {
 
 int Exchange::api_version() const { return state_.target.api_version; }
 
+bool Exchange::has_padded_version() const { return state_.target.has_padded_version; }
+
 std::string Exchange::header(std::string_view name) const {
   return std::string(state_.parser.head().header(name));
 }

@@ -25,6 +25,9 @@ TEST(Target, IsSplitAndDecoded) {
   EXPECT_EQ(target.api_version, 41);
   EXPECT_EQ(target.path, "/images/a/b+c:1/json");
   EXPECT_THAT(target.query, ElementsAre(Pair("t", "x y&"), Pair("t", ""), Pair("all", "")));
+  EXPECT_FALSE(target.has_padded_version);
+  EXPECT_TRUE(parse_target("/v1.041/info")->has_padded_version);
+  EXPECT_EQ(parse_target("/v1.041/info")->api_version, 41);
   EXPECT_EQ(parse_target("/volumes/v")->api_version, kNewestApiVersion);
   EXPECT_EQ(parse_target("/containers//web/json")->path, "/containers/web/json");
   EXPECT_EQ(parse_target("http://docker/v1.24/info")->path, "/info");

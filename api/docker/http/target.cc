@@ -61,6 +61,7 @@ Result<Target> parse_target(std::string_view text) {
   const auto repeated =
       std::ranges::unique(target.path, [](char a, char b) { return a == '/' && b == '/'; });
   target.path.erase(repeated.begin(), repeated.end());
+  target.has_padded_version = target.path.starts_with("/v1.0");
   target.api_version = SHOAL_TRY(take_api_version(target.path));
   target.query = SHOAL_TRY(http::parse_query(text));
   return target;

@@ -15,6 +15,7 @@ struct Target {
   int api_version = 0;  // N of the prefix /v1.N, or the newest version
   std::string path;     // without that prefix
   std::vector<std::pair<std::string, std::string>> query;
+  bool has_padded_version = false;  // N has a leading zero.
 };
 
 // Returns kInvalidArgument for a malformed target and for an unsupported API version.
