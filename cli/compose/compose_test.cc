@@ -69,6 +69,29 @@ TEST(ComposeOneOff, TheImageIsThatOfTheLiveService) {
   EXPECT_EQ(live_image(all, "app"), "app:1");
 }
 
+TEST(ComposeOneOff, AWorkerTakesTheImageFromItsTasksOrRefuses) {
+  const deploy::Project project = *deploy::read_project(R"({"name": "shop", "services": {
+      "db": {"image": "db"}, "dump": {"image": "db", "profiles": ["tools"]},
+      "app": {"image": "app"}, "tar": {"image": "tar", "profiles": ["tools"]}}})",
+                                                        "");
+  const auto task = [](const char* service, const char* image, const char* finished, bool data) {
+    Value out = Value::object({{"ImageID", image}, {"FinishedAt", finished}});
+    put(out, "State", *finished == 0 ? "running" : "exited");
+    put_entry(out, "Labels", "com.docker.swarm.service.name", service);
+    if (data) put(out, "Mounts", *migrate::parse_document(R"([{"Type": "volume", "RW": true}])"));
+    return out;
+  };
+  Value::Array tasks;
+  tasks.push_back(task("shop_db", "given-up", "2030-01-01", true));
+  tasks.push_back(task("shop_db", "stopped", "2030-01-02", true));
+  tasks.push_back(task("shop_app", "moved", "2030-01-03", false));
+  EXPECT_EQ(*live_image_of_tasks(project, tasks, "db"), "stopped");
+  EXPECT_FALSE(live_image_of_tasks(project, tasks, "app").ok());
+  EXPECT_EQ(*live_image_of_tasks(project, tasks, "tar"), "");
+  tasks.push_back(task("shop_db", "live", "", true));
+  EXPECT_EQ(*live_image_of_tasks(project, tasks, "dump"), "live");
+}
+
 TEST(ComposeProgress, ATaskOnADownNodeIsNeitherStoppedNorRunning) {
   Deployment all = shop();
   Observation& db = all.services["db"];

@@ -1,6 +1,7 @@
 #include "cli/compose/one_off.h"
 
 #include <algorithm>
+#include <tuple>
 
 #include "api/view/service_view.h"
 #include "base/types/format.h"
@@ -148,6 +149,35 @@ std::string live_image(const Deployment& deployment, const std::string& key) {
     }
   }
   return "";
+}
+
+Result<std::string> live_image_of_tasks(const deploy::Project& project, const Value::Array& tasks,
+                                        const std::string& key) {
+  const auto has_data = [](const Value& mount) {
+    return text_at(mount, "Type") == "volume" ||
+           (flag_at(mount, "RW") && manager::is_data_path(text_at(mount, "Source")));
+  };
+  std::string image;
+  std::tuple<bool, bool, std::string> best;
+  bool is_deployed = false;
+  for (const auto& [other, service] : members_at(project.model, "services")) {
+    if (project.image_of(other) != project.image_of(key)) continue;
+    is_deployed = is_deployed || items_at(service, "profiles").empty();
+    const std::string name = project.name_of("services", other);
+    for (const Value& task : tasks) {
+      if (entry_at(task, "Labels", "com.docker.swarm.service.name") != name) continue;
+      is_deployed = true;
+      const bool runs = text_at(task, "State") == "running";
+      // Without data, a task that has ended may have a successor on another node.
+      if (!runs && std::ranges::none_of(items_at(task, "Mounts"), has_data)) continue;
+      const std::tuple rank(other == key, runs, text_at(task, "FinishedAt"));
+      if (!image.empty() && rank <= best) continue;
+      best = rank;
+      image = text_at(task, "ImageID");
+    }
+  }
+  if (!image.empty() || !is_deployed) return image;
+  return conflict("no task on this node shows its live image: run this command on a manager");
 }
 
 Result<Value> one_off_model(const Deployment& deployment, const Arguments& run,

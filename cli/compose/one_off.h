@@ -21,6 +21,11 @@ Names storage_of_run(const deploy::Project& project, const Arguments& run);
 // same name in the files. It returns "" if there is none.
 std::string live_image(const Deployment& deployment, const std::string& key);
 
+// Like live_image(), without the managers. `tasks` lists this node's containers of the stack, each
+// with its FinishedAt. Returns kConflict if they do not show the image of a deployed service.
+Result<std::string> live_image_of_tasks(const deploy::Project& project, const Value::Array& tasks,
+                                        const std::string& key);
+
 // Refuses a run whose data is elsewhere. `networks` has the names of those that exist.
 Result<Value> one_off_model(const Deployment& deployment, const Arguments& run,
                             const Locations& locations, const Names& networks);

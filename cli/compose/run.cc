@@ -3,6 +3,7 @@
 #include <filesystem>
 #include <iostream>
 
+#include "api/view/api_version.h"
 #include "base/types/format.h"
 #include "cli/client/remote/ssh_tunnel.h"
 #include "cli/client/system/docker_client.h"
@@ -116,22 +117,39 @@ Result<std::string> local_image_id(const Context& context, const std::string& im
   return found ? text_at(*found, "Id") : "";
 }
 
+Result<std::string> live_image_on_worker(const Context& context, const std::string& key) {
+  Value::Array tasks;
+  for (const Value& container : context.deployment.task_containers) {
+    const auto found =
+        SHOAL_TRY(context.fleet.shoal().find("/containers/" + text_at(container, "Id") + "/json"));
+    if (found) put(tasks.emplace_back(container), "FinishedAt", at(*found, "State.FinishedAt"));
+  }
+  return live_image_of_tasks(context.deployment.project, tasks, key);
+}
+
 // The files' image may be that of a release which was given up.
 Status use_live_image(const Context& context, const std::string& key, Value& model) {
   const Deployment& deployment = context.deployment;
-  const std::string named = deployment.project.image_of(key);
-  const auto warn = [&](const std::string& why) {
-    std::cerr << "WARNING: " << key << " runs " << named
-              << " from the files, which may not be the live image, because " << why << "\n";
+  if (context.arguments.is_on("build") || context.arguments.last("pull") == "always") {
     return ok_status();
+  }
+  const std::string named = deployment.project.image_of(key);
+  const auto refuse = [&](const std::string& why) {
+    return conflict(
+        format("cannot run {} here: {}, or pass --build or --pull always to use {} from the files",
+               key, why, named));
   };
-  if (deployment.services.empty()) return warn("only a manager knows the live one");
-  const std::string live = live_image(deployment, key);
+  const Result<std::string> known = deployment.services.empty()
+                                        ? live_image_on_worker(context, key)
+                                        : Result<std::string>(live_image(deployment, key));
+  if (!known && known.error().code != ErrorClass::kConflict) return known.error();
+  if (!known) return refuse(known.error().message);
+  const std::string& live = *known;
   if (live.empty()) return ok_status();
-  if (context.arguments.is_on("build")) return warn("--build is set");
-  if (context.arguments.last("pull") == "always") return warn("--pull is set");
   const std::string id = SHOAL_TRY(local_image_id(context, live));
-  if (id.empty() && live.starts_with("sha256:")) return warn("this node lacks the live one");
+  if (id.empty() && live.starts_with("sha256:")) {
+    return refuse("this node lacks its live image: run this command on a node that runs it");
+  }
   if (id.empty() || id != SHOAL_TRY(local_image_id(context, named))) {
     std::cerr << " Service " << key << " Using its live image instead of " << named << "\n";
   }
@@ -154,6 +172,21 @@ Status start_dependencies(const Context& context, const std::string& key) {
            (state.running() != 0 || settings::is_job(state.service().spec()));
   });
   return start_services(context, idle, dependents);
+}
+
+// The daemon refuses any other Compose for a deployed project.
+void mark_as_one_off() {
+  const auto variable = [](const char* name) {
+    const char* const value = getenv(name);
+    return std::string(value == nullptr ? "" : value);
+  };
+  std::string headers = variable("DOCKER_CUSTOM_HEADERS");
+  headers += format("{}{}=1", headers.empty() ? "" : ",", api::docker::kOneOffHeader);
+  setenv("DOCKER_CUSTOM_HEADERS", headers.c_str(), 1);
+  std::string version = variable("DOCKER_API_VERSION");
+  if (!version.contains('.')) version = format("1.{}", api::docker::kNewestApiVersion);
+  version.insert(version.find('.') + 1, "0");
+  setenv("DOCKER_API_VERSION", version.c_str(), 1);
 }
 
 }  // namespace
@@ -187,6 +220,7 @@ Status run_one_off(const Context& context, const Arguments& own, const Words& wo
   migrate::append(command, context.arguments.operands);
   setenv("COMPOSE_IGNORE_ORPHANS", "true", 1);
   setenv("COMPOSE_REMOVE_ORPHANS", "false", 1);
+  mark_as_one_off();
   return run_docker_client({"compose", command}, context.client.socket());
 }
 

@@ -153,6 +153,23 @@ class DeployedProject(ContainerdTest):
         self.assertEqual(self.type(backup, "h2"), "row\n" * rows)
         self.assertNotIn("shop_data", self.type("shoal volume ls"))
 
+    def test_a_worker_runs_the_live_image(self):
+        self.type("shoal import -c 'ENV OTHER=1' ../box.tar other:1", "h2")
+        other = "sed s/box:1/other:1/ compose.yaml | shoal compose -f - run --rm -T"
+        self.assertNotIn("OTHER", self.type(f"{other} backup env", "h2"))
+        self.assertIn("OTHER=1", self.type(f"{other} --build backup env", "h2"))
+
+    def test_dockers_own_compose_is_refused(self):
+        before = self.type("shoal compose ps -q")
+        for host in ("h1", "h2"):
+            docker = f"docker -H unix://{self.lab.env(host)['DOCKER_SOCKET']}"
+            for words in ("stop", "down -v", "start", "ps", "run --rm --no-deps db true"):
+                self.assertIn("use `shoal compose`",
+                              self.type(f"{docker} compose {words}", host, code=1), words)
+            self.type(f"{docker} compose ls && {docker} compose pull && "
+                      f"{docker} ps -f label=com.docker.compose.project=shop", host)
+        self.assertEqual(self.type("shoal compose ps -q"), before)
+
     def test_other_verbs_and_other_projects_leave_the_stack_alone(self):
         rows, before = self.rows(), self.type("shoal compose ps -q")
         self.assertIn("`shoal deploy`", self.type("shoal compose up -d", code=5))

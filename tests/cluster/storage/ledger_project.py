@@ -38,7 +38,8 @@ MOCK_COMPOSE = """\
 case "$*" in
   "version --short") echo 2.40.1 ;;
   --profile=*) cat all_profiles.json ;;
-  --file=/dev/fd/*) COMPOSE_INTERACTIVE_NO_CLI=1 exec /usr/bin/docker-compose "$@" ;;
+  --file=/dev/fd/*) export COMPOSE_API_VERSION="$DOCKER_API_VERSION"
+    COMPOSE_INTERACTIVE_NO_CLI=1 exec /usr/bin/docker-compose "$@" ;;
   *"config --format json") cat model.json ;;
   *) echo 'networks: {default: {name: own_bridge}}' >bridge.yaml
     COMPOSE_INTERACTIVE_NO_CLI=1 exec /usr/bin/docker-compose -f compose.yaml -f bridge.yaml "$@" ;;
