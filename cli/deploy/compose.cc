@@ -12,11 +12,11 @@
 #include <iostream>
 #include <ranges>
 
-#include "base/runtime/spawn.h"
 #include "base/runtime/standard_streams.h"
 #include "base/runtime/unique_fd.h"
 #include "base/types/format.h"
 #include "base/types/strings.h"
+#include "cli/client/system/supervised_process.h"
 #include "model/deploy_builds.h"
 
 namespace shoal::cli::deploy {
@@ -73,12 +73,12 @@ Result<bool> run_compose(const Run& run, std::string& output) {
                      : run.errors == Run::Errors::kInOutput ? to.get()
                                                             : SpawnOptions::kDevNull;
   pid_t pid = 0;
-  if (const int error = spawn_process({run.arguments, {input.get(), to.get(), errors}}, pid)) {
+  if (const int error = spawn_supervised({run.arguments, {input.get(), to.get(), errors}}, pid)) {
     return not_found("cannot run " + run.arguments[0] + ": " + std::strerror(error));
   }
   to = UniqueFd();
   const Status collected = collect_output(run, from.get(), output);
-  if (!collected) kill(pid, SIGKILL);
+  if (!collected) kill(pid, SIGTERM);
   int status = 0;
   while (waitpid(pid, &status, 0) < 0 && errno == EINTR) {
   }

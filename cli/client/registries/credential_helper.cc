@@ -9,8 +9,8 @@
 #include <cerrno>
 #include <cstring>
 
-#include "base/runtime/spawn.h"
 #include "base/runtime/unique_fd.h"
+#include "cli/client/system/supervised_process.h"
 #include "model/quote.h"
 
 namespace shoal::cli {
@@ -54,7 +54,7 @@ Result<std::string> run_credential_helper(const std::string& name, const std::st
   }
   UniqueFd reader(ends[0]);
   pid_t pid = 0;
-  const int error = spawn_process({{program, action}, {in.get(), ends[1], STDERR_FILENO}}, pid);
+  const int error = spawn_supervised({{program, action}, {in.get(), ends[1], STDERR_FILENO}}, pid);
   close(ends[1]);
   if (error != 0) return cannot_run(error);
 

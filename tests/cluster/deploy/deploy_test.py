@@ -1,9 +1,11 @@
 #!/usr/bin/env python3
 """`shoal deploy` with a recorded model, which a mock of Compose prints."""
 import json
+from pathlib import Path
 
 import search_path  # noqa: F401
 from containers import ContainerdTest, main, root_file_system
+from docker_api import Api
 from lab import SOURCE, slow, wait_until
 from registry import Registry, docker_archive
 
@@ -18,6 +20,7 @@ case "$*" in
     echo '{"name": "probe", "services": {"probe": {"environment": {"TOKEN": "t0k3n"}}}}' ;;
   *"config --services") printf '%s\\n' db debug migrate web ;;
   *"config --format json") cat "$here/model.json" ;;
+  build*) sleep 900 & echo $! >"$here/builder"; wait ;;
   *) exit 1 ;;
 esac
 """
@@ -93,6 +96,42 @@ class Deployment(DeployTest):
         self.assertEqual(self.tasks("nightly_dump"), [])
         job["labels"]["shoal.schedule"] = "0 25 * * *"
         self.assertIn('the hour "25"', self.deploy(code=2))
+
+    def test_dockers_compose_gets_an_error_on_every_node(self):
+        db = {"image": "box:1", "command": ["sleep", "900"], "stop_grace_period": "0s", "deploy": {
+            "placement": {"constraints": ["node.hostname==h1"]},
+            "update_config": {"monitor": "1s"}}}
+        self.model = {"name": "kept", "services": {"db": db}}
+        self.deploy()
+        self.addCleanup(self.shoal, "service", "rm", "kept_db")
+        (self.files / "kept.yaml").write_text("services: {db: {image: 'box:1'}}")
+        label = "com.docker.compose.project"
+        for host in self.hosts:
+            socket = self.lab.env(host)["DOCKER_SOCKET"]
+
+            def status(headers, *labels, version="1.44"):
+                return Api(socket, version).request("GET", "/containers/json", headers=headers,
+                                                    filters={"label": labels}).status
+            compose = {"User-Agent": "compose/2.26.1"}
+            wait_until(lambda: status(compose, f"{label}=kept") == 409, f"{host} refuses")
+            self.assertEqual(status({}, f"{label}=kept", "com.docker.compose.config-hash"), 409)
+            self.assertEqual([status({}, f"{label}=kept"),
+                              status(compose, f"{label}=other"), status(compose, label),
+                              status({**compose, "X-Shoal-One-Off": "1"}, f"{label}=kept"),
+                              status(compose, f"{label}=kept", version="1.044")], [200] * 5)
+            stop = self.lab.on(host, "/usr/bin/docker-compose", "-H", f"unix://{socket}",
+                               "-p", "kept", "-f", self.files / "kept.yaml", "stop", check=False)
+            self.assertNotEqual(stop.returncode, 0)
+            self.assertIn("use `shoal compose`", stop.stderr)
+
+    def test_a_killed_deployment_leaves_no_child(self):
+        model = {"name": "killed", "services": {"app": {"build": {"context": str(self.files)}}}}
+        (self.files / "model.json").write_text(json.dumps(model))
+        script = ("PATH=$0:$PATH DOCKER_CONFIG=$0 shoal deploy >/dev/null & "
+                  "until [ -s $0/builder ]; do kill -0 $! || exit; sleep 0.1; done; kill -9 $!")
+        self.lab.on("h1", "sh", "-c", script, self.files, timeout=DEPLOY_SECONDS)
+        builder = Path("/proc", (self.files / "builder").read_text().strip())
+        wait_until(lambda: not builder.exists(), "the build has ended")
 
     def test_a_project_runs_as_it_is_and_a_second_deployment_replaces_no_task(self):
         output = self.deploy()
