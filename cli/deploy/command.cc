@@ -86,13 +86,15 @@ class Deployment {
 
   Result<Plan> checked_plan() {
     Stack stack = translate(project_, facts_);
-    if (facts_.remote) check_remote_binds(*fleet_, facts_, stack);
+    std::vector<DataRisk> of_binds;
+    if (facts_.remote) of_binds = check_remote_binds(*fleet_, facts_, stack);
     SHOAL_TRY(compare_files(client_, stack, facts_));
     const std::set<std::string> disabled = SHOAL_TRY(disabled_services());
     const ProjectDirectory directory = identify_directory(compose_.directory());
     label_with_directory(stack, facts_, directory);
     Plan plan = make_plan(std::move(stack), facts_, disabled, command_.prune);
     takeover_.examine(plan, directory);
+    plan.risks.insert(plan.risks.end(), of_binds.begin(), of_binds.end());
     const bool cannot_ask = !command_.yes && !command_.dry_run && isatty(STDIN_FILENO) == 0;
     // A risk often explains another refusal, such as a port that the first server has.
     if (cannot_ask || !plan.stack.refusals.empty()) {

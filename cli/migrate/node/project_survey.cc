@@ -14,6 +14,7 @@
 #include "base/crypto/crypto.h"
 #include "base/runtime/file_tree.h"
 #include "base/runtime/files.h"
+#include "cli/migrate/node/file_comparison.h"
 
 namespace shoal::cli::migrate {
 namespace {
@@ -23,6 +24,7 @@ constexpr size_t kMaxSurveyedFiles = 20'000;
 constexpr size_t kMaxSurveyedPaths = 256;
 constexpr size_t kMaxDigestedBytes = size_t{1} << 20;
 constexpr std::chrono::seconds kStorageSurveyTimeout(10);
+constexpr std::chrono::seconds kComparisonTimeout(60);
 
 // A file that takes another's place may bring an old modification time, as with `rsync -a`.
 void describe_edits(const std::string& path, Value& out) {
@@ -82,6 +84,17 @@ Status add_storage_reports(Engine& shoal, const std::vector<std::string>& names,
   return ok_status();
 }
 
+void add_comparison(const Value& wanted, Value& report) {
+  std::packaged_task<std::string()> compare([wanted] {
+    return first_different_file(text_at(wanted, "Path"), texts_at(wanted, "Entries"),
+                                flag_at(wanted, "Exact"));
+  });
+  std::future<std::string> result = compare.get_future();
+  std::thread(std::move(compare)).detach();
+  if (result.wait_for(kComparisonTimeout) != std::future_status::ready) return;
+  put(report, "Difference", result.get());
+}
+
 }  // namespace
 
 Value describe_storage(const std::string& path) {
@@ -125,6 +138,7 @@ Result<Value> survey_project(Engine& docker, Engine& shoal, const Value& wanted)
     }
   }
   SHOAL_TRY(add_storage_reports(shoal, storage, report));
+  if (!at(wanted, "Compare").is_null()) add_comparison(at(wanted, "Compare"), report);
   for (const std::string& name : texts_at(wanted, "Images")) {
     const Result<Value> image = shoal.get("/images/" + url_text(name) + "/json");
     if (!image) continue;

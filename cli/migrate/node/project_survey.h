@@ -5,9 +5,11 @@
 
 namespace shoal::cli::migrate {
 
-// `wanted` has the name Project, and the lists Storage (paths and Shoal's volumes) and Images. The
-// result has these members, and omits what the host cannot tell:
+// `wanted` has the name Project, the lists Storage (paths and Shoal's volumes) and Images, and
+// Compare with Path, Entries and Exact. The result has these members, and omits what the host
+// cannot tell:
 //
+//     Difference          the result of first_different_file()
 //     Storage.NAME        the result of describe_storage()
 //     Images.NAME         when the image was built, in seconds since 1970
 //     Containers.ENGINE   the project's containers in Shoal and in Docker, as the API lists them,

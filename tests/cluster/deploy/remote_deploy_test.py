@@ -92,13 +92,21 @@ class RemoteDeploy(ssh_server.SshTest):
         with self.cut("reject with tcp reset"):
             self.assertIn("was lost", self.finish(lost, 9))
 
-    def test_a_directory_that_the_manager_lacks_is_refused(self):
+    def test_a_directory_that_is_missing_or_differs_on_the_manager_is_refused(self):
         self.project("bind", {"web": {**IDLE, "volumes": ["./html:/html"]}}, {"html/page": "here"})
         self.assertIn("/srv/bind/html is missing on h1", self.deploy(2))
         self.assertNotIn("bind_web", self.manager("service", "ls"))
-        shutil.copytree(self.folder / "html", Path(self.lab.env("h1")["SRV"]) / "bind/html")
-        self.assertIn("not the files of this machine", self.deploy())
+        copy = Path(self.lab.env("h1")["SRV"]) / "bind/html"
+        shutil.copytree(self.folder / "html", copy)
+        self.deploy()
         self.assertEqual(self.remote("service exec bind_web cat /html/page"), "here")
+        (copy / "upload").write_text("data")
+        (self.folder / "html/page").write_text("edit")
+        self.assertIn("/srv/bind/html/page differs on h1", self.deploy(2))
+        shutil.copy(self.folder / "html/page", copy)
+        self.deploy()
+        run = "compose --project-directory /srv/bind run --rm -T web cat /html/page"
+        self.assertIn("edit", self.remote(run))
 
     def test_a_second_run_finishes_after_a_cut_connection(self):
         check = {"test": "test -e /ready", "interval": "1s", "retries": 300}
