@@ -8,6 +8,7 @@
 #include <vector>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/standard_streams.h"
 #include "cli/client/error_text.h"
 #include "cli/client/execute.h"
 #include "cli/client/remote/name_cleaner.h"
@@ -37,12 +38,14 @@ int run_command(const shoal::cli::Invocation& invocation) {
   int code = 0;
   const Status status = cli::execute(invocation, client, out, code);
   std::fputs(cli::printable_result(invocation, out, isatty(STDOUT_FILENO) == 1).c_str(), stdout);
+  (void)flush_standard_output();
   if (!client.notice().empty()) {
-    std::fflush(stdout);
     std::fprintf(stderr, "shoal: %s\n", escape_line(client.notice()).c_str());
   }
-  if (status.ok()) return std::fflush(stdout) == 0 ? code : 1;
-  std::fflush(stdout);
+  if (status.ok()) {
+    const int failed = cli::finish_output();
+    return failed != 0 ? failed : code;
+  }
   if (cli::is_tunnel_lost()) return 1;
   std::fprintf(stderr, "shoal: %s\n",
                escape_line(cli::error_text(invocation, status.error())).c_str());
@@ -69,7 +72,7 @@ int run(int argc, char** argv) {
     if (message->is_help) ioctl(STDOUT_FILENO, TIOCGWINSZ, &size);
     std::fputs(escape_text(cli::wrap_help(message->text, size.ws_col)).c_str(),
                message->exit_code == 0 ? stdout : stderr);
-    return message->exit_code;
+    return message->exit_code != 0 ? message->exit_code : cli::finish_output();
   }
   const auto& invocation = std::get<cli::Invocation>(parsed);
   // `shoal vpn` outlives its connections, so it runs ssh itself.

@@ -5,6 +5,7 @@
 
 #include <atomic>
 #include <cerrno>
+#include <cstdio>
 #include <cstring>
 
 #include "base/runtime/files.h"
@@ -13,8 +14,9 @@
 namespace shoal {
 namespace {
 
-Error output_error() {
-  const int code = errno;
+std::atomic<int> first_output_errno = 0;
+
+Error output_error(int code = errno) {
   const std::string message =
       std::string("cannot write to standard output: ") + std::strerror(code);
   return code == ENOSPC || code == EDQUOT ? resource_exhausted(message) : internal_error(message);
@@ -36,6 +38,17 @@ Result<std::string> read_standard_input(size_t max_bytes) {
     return invalid_argument(content.error().message);
   }
   return invalid_argument(format("standard input is too large: the limit is {} bytes", max_bytes));
+}
+
+Status flush_standard_output() {
+  if (std::fflush(stdout) != 0 || std::ferror(stdout) != 0) note_output_failure();
+  if (first_output_errno == 0) return ok_status();
+  return output_error(first_output_errno);
+}
+
+void note_output_failure() {
+  int none = 0;
+  first_output_errno.compare_exchange_strong(none, errno == 0 ? EIO : errno);
 }
 
 Status check_output_is_redirected(const std::string& content) {

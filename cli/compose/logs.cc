@@ -6,6 +6,7 @@
 
 #include "base/runtime/until.h"
 #include "cli/client/containers/container_spec.h"
+#include "cli/client/terminal/terminal.h"
 #include "cli/compose/project_log.h"
 #include "cli/compose/verbs.h"
 
@@ -60,7 +61,7 @@ class LogReaders {
     const bool cuts = request.has_tail() && !request.follow();
     const std::string text = log_.take(cuts ? std::optional(request.tail()) : std::nullopt);
     std::fwrite(text.data(), 1, text.size(), stdout);
-    std::fflush(stdout);
+    flush_output_or_exit();
   }
 
   void warn(const std::string& key, const std::string& text) {

@@ -5,6 +5,7 @@
 #include <iostream>
 
 #include "api/view/service_view.h"
+#include "base/runtime/standard_streams.h"
 #include "base/types/format.h"
 #include "cli/client/filters.h"
 #include "cli/client/terminal/painter.h"
@@ -27,7 +28,7 @@ void report_task(const control::ListedTask& task, const TaskLog& log) {
 
 void print_text(const std::string& text) {
   std::fputs(escape_text(text).c_str(), stdout);
-  std::fflush(stdout);
+  (void)flush_standard_output();
 }
 
 std::vector<std::string> fitted_to_terminal(std::vector<std::string> lines) {

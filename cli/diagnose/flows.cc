@@ -8,6 +8,7 @@
 #include "api/view/container_view.h"
 #include "api/view/flow_view.h"
 #include "base/codec/unicode.h"
+#include "base/runtime/standard_streams.h"
 #include "cli/diagnose/commands.h"
 #include "cli/render/render.h"
 
@@ -84,7 +85,7 @@ Status follow_flows(Client& client, const diagnose::GetFlowsRequest& request, bo
       std::fputs((line + "\n").c_str(), stdout);
     }
     printed = std::move(current);
-    if (std::fflush(stdout) != 0) return internal_error("cannot write to standard output");
+    SHOAL_TRY(flush_standard_output());
   }
 }
 

@@ -3,18 +3,19 @@
 #include <cstdio>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/standard_streams.h"
 #include "cli/render/render.h"
 
 namespace shoal::cli::migrate {
 
 void say(const std::string& line) {
   std::puts(escape_line(line).c_str());
-  std::fflush(stdout);
+  (void)flush_standard_output();
 }
 
 void print_now(const std::string& text) {
   std::fputs(escape_text(text).c_str(), stdout);
-  std::fflush(stdout);
+  (void)flush_standard_output();
 }
 
 Status refuse(const std::string& heading, std::vector<std::string> refusals,

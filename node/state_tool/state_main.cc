@@ -8,6 +8,7 @@
 
 #include "base/codec/unicode.h"
 #include "base/runtime/prompt.h"
+#include "base/runtime/standard_streams.h"
 #include "base/version/version.h"
 #include "node/identity/gossip_keys.h"
 #include "node/paths.h"
@@ -34,13 +35,20 @@ int exit_code(shoal::ErrorClass error_class) {
   }
 }
 
+int flush_result() {
+  const shoal::Status flushed = shoal::flush_standard_output();
+  if (flushed) return 0;
+  std::fprintf(stderr, "shoal-state: %s\n", flushed.error().message.c_str());
+  return 1;
+}
+
 int print_result(const shoal::Result<std::string>& result) {
   if (!result) {
     std::fprintf(stderr, "shoal-state: %s\n", shoal::escape_line(result.error().message).c_str());
     return exit_code(result.error().code);
   }
   std::fputs(result->c_str(), stdout);
-  return 0;
+  return flush_result();
 }
 
 }  // namespace
@@ -101,5 +109,5 @@ int shoal::node::state_main(int argc, char** argv) {
     std::printf("PROBLEM: %s\n", shoal::escape_line(problem).c_str());
   }
   std::printf("%s\n", inspected->problems.empty() ? "sound" : "damaged");
-  return inspected->problems.empty() ? 0 : exit_code(shoal::ErrorClass::kDataLoss);
+  return inspected->problems.empty() ? flush_result() : exit_code(shoal::ErrorClass::kDataLoss);
 }

@@ -11,6 +11,7 @@
 #include "api/view/container_view.h"
 #include "api/view/image_view.h"
 #include "api/view/released_container.h"
+#include "base/runtime/standard_streams.h"
 #include "base/runtime/until.h"
 #include "base/types/error_reason.h"
 #include "cli/client/containers/container_spec.h"
@@ -23,6 +24,7 @@
 #include "cli/client/remote/ssh_relay.h"
 #include "cli/client/services/service_exec.h"
 #include "cli/client/terminal/session.h"
+#include "cli/client/terminal/terminal.h"
 #include "cli/render/render.h"
 #include "model/settings/container_values.h"
 #include "model/spec/log_config.h"
@@ -350,7 +352,8 @@ class Executor {
       return ok_status();
     }
     // `create` and `run --detach` print the ID anyway.
-    if (id_path_of(spec) == "-") std::cout << container.id() << '\n' << std::flush;
+    if (id_path_of(spec) == "-") std::cout << container.id() << '\n';
+    (void)flush_standard_output();
     if (spec.interactive()) {
       return run_here({created.stdin(), created.stdout(), created.stderr(), container.spec().tty()},
                       start);
@@ -445,7 +448,7 @@ class Executor {
         if (details) std::fprintf(to, "%s ", response.details().c_str());
         std::fwrite(line.text().data(), 1, line.text().size(), to);
       }
-      std::fflush(stdout);
+      flush_output_or_exit();
     };
     if (!node.empty()) return logs_on_node(client_, node, request, print);
     return client_.each(kLogs, request, kForEver, print);

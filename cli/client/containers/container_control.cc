@@ -7,6 +7,7 @@
 #include <thread>
 
 #include "api/view/stats_view.h"
+#include "base/runtime/standard_streams.h"
 #include "cli/render/render.h"
 #include "model/settings/container_table.h"
 
@@ -134,7 +135,7 @@ struct ControlExecutor {
       if (rows.empty() && !command.containers.empty()) return ok_status();
       if (terminal) std::fputs("\x1b[H\x1b[2J", stdout);
       std::fwrite(text.data(), 1, text.size(), stdout);
-      if (std::fflush(stdout) != 0) return internal_error("cannot write to standard output");
+      SHOAL_TRY(flush_standard_output());
     }
   }
 

@@ -5,6 +5,7 @@
 #include <functional>
 #include <thread>
 
+#include "base/runtime/standard_streams.h"
 #include "cli/client/cluster/node_commands.h"
 #include "cli/client/maintenance/drain_progress.h"
 #include "cli/client/maintenance/rebalance_progress.h"
@@ -266,7 +267,7 @@ class MaintenanceExecutor {
 
   void flush() {
     std::fputs(escape_text(out_).c_str(), stdout);
-    std::fflush(stdout);
+    (void)flush_standard_output();
     out_.clear();
   }
 

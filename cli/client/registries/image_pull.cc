@@ -6,6 +6,7 @@
 
 #include "api/view/container_view.h"
 #include "base/codec/unicode.h"
+#include "base/runtime/standard_streams.h"
 
 namespace shoal::cli {
 namespace {
@@ -57,6 +58,7 @@ class PullDisplay {
            << rough_size(progress.total_bytes());
     }
     out_ << escape_text(pull_step_lines(progress)) << std::flush;
+    (void)flush_standard_output();
   }
 
  private:

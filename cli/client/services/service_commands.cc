@@ -15,6 +15,7 @@
 #include "cli/client/services/service_follow.h"
 #include "cli/client/services/service_log.h"
 #include "cli/client/services/service_spec.h"
+#include "cli/client/terminal/terminal.h"
 #include "cli/render/render.h"
 #include "model/settings/service_labels.h"
 #include "model/settings/service_table.h"
@@ -210,7 +211,7 @@ class Executor {
                           for (const ServiceLog::Text& text : log.render(response)) {
                             std::FILE* const to = text.is_error ? stderr : stdout;
                             std::fwrite(text.text.data(), 1, text.text.size(), to);
-                            std::fflush(to);
+                            flush_output_or_exit();
                           }
                         });
   }

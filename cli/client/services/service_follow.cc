@@ -5,6 +5,7 @@
 #include <thread>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/standard_streams.h"
 #include "cli/client/services/service_progress.h"
 #include "cli/client/terminal/interruption.h"
 #include "cli/client/terminal/painter.h"
@@ -23,7 +24,7 @@ Instant steady_now() {
 Status follow_service(Client& client, const Output& output, const std::string& service,
                       bool rollback, std::string& out, bool forced) {
   std::fputs(escape_text(out).c_str(), stdout);
-  std::fflush(stdout);
+  (void)flush_standard_output();
   out.clear();
   const Interruption interruption;
   ServiceProgress progress(rollback, forced);

@@ -11,6 +11,7 @@
 #include "api/view/container_view.h"
 #include "base/codec/unicode.h"
 #include "base/runtime/files.h"
+#include "base/runtime/standard_streams.h"
 #include "cli/client/filters.h"
 #include "cli/client/registries/registry_commands.h"
 #include "cli/client/storage/cluster_prune.h"
@@ -212,7 +213,8 @@ class StorageExecutor {
     return client_.each(kPushImage, request, kForEver, [&](const images::PushProgress& progress) {
       if (repository.empty()) repository = progress.repository();
       if (!output_.quiet) {
-        std::cout << escape_text(push_step_line(progress)) << std::flush;
+        std::cout << escape_text(push_step_line(progress));
+        (void)flush_standard_output();
       } else if (progress.step() == images::PushProgress::TAG_PUSHED) {
         out_ += repository + ":" + progress.tag() + "\n";
       }

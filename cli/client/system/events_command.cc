@@ -6,6 +6,7 @@
 
 #include "api/view/event_view.h"
 #include "base/codec/unicode.h"
+#include "base/runtime/standard_streams.h"
 #include "base/runtime/until.h"
 #include "cli/client/filters.h"
 #include "cli/render/render.h"
@@ -83,7 +84,7 @@ Status execute_events_command(Client& client, const EventsCommand& command,
       const std::string line = SHOAL_TRY(event_line(event, format)) + "\n";
       std::fwrite(line.data(), 1, line.size(), stdout);
     }
-    if (std::fflush(stdout) != 0) return internal_error("cannot write to standard output");
+    SHOAL_TRY(flush_standard_output());
   }
   return ok_status();
 }

@@ -9,6 +9,7 @@
 #include <vector>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/standard_streams.h"
 
 namespace shoal::cli {
 
@@ -23,7 +24,7 @@ class Painter {
     }
     if (terminal_) std::fputs("\x1b[J", stdout);
     shown_ = lines;
-    std::fflush(stdout);
+    (void)flush_standard_output();
   }
 
  private:

@@ -14,6 +14,7 @@
 #include <string_view>
 #include <utility>
 
+#include "base/runtime/standard_streams.h"
 #include "cli/client/remote/ssh_relay.h"
 #include "cli/client/remote/ssh_tunnel.h"
 
@@ -46,7 +47,10 @@ bool move(int from, int to) {
   std::array<char, 32768> piece{};
   const ssize_t size = read(from, piece.data(), piece.size());
   if (size < 0) return errno == EINTR || errno == EAGAIN;
-  return size > 0 && write_waiting(to, {piece.data(), static_cast<size_t>(size)});
+  if (size == 0) return false;
+  if (write_waiting(to, {piece.data(), static_cast<size_t>(size)})) return true;
+  if (to == STDOUT_FILENO) note_output_failure();
+  return false;
 }
 
 Result<UniqueFd> open_pipe(const std::string& path, int flags) {
@@ -165,7 +169,10 @@ bool Session::run(const Calls& calls) {
       tell_size(calls);
     }
     if (poll(ends.data(), ends.size(), -1) < 0) continue;
-    if (ends[0].revents != 0 && !move(out_.get(), 1)) ends[0].fd = -1;
+    if (ends[0].revents != 0 && !move(out_.get(), 1)) {
+      if (!flush_standard_output()) return false;
+      ends[0].fd = -1;
+    }
     if (ends[1].revents != 0 && !move(err_.get(), 2)) ends[1].fd = -1;
     if (ends[2].revents == 0) continue;
     const Input input = unsent_.empty() ? pass_input() : send_input();

@@ -34,7 +34,7 @@ class Session {
   static Session relayed(UniqueFd input, UniqueFd end, bool tty);
 
   // After it: returns when nobody writes any more, or, false, when Ctrl-P Ctrl-Q is typed at a
-  // terminal. That is in raw mode meanwhile.
+  // terminal or standard output fails. The terminal is in raw mode meanwhile.
   bool run(const Calls& calls);
 
  private:

@@ -1,8 +1,12 @@
 #include "cli/client/terminal/terminal.h"
 
+#include <cstdio>
+#include <cstdlib>
 #include <iostream>
 
 #include "base/codec/unicode.h"
+#include "base/runtime/standard_streams.h"
+#include "cli/client/execute.h"
 
 namespace shoal::cli {
 
@@ -16,6 +20,17 @@ std::string printable_result(const Invocation& invocation, const std::string& re
   const bool has_content = inspect != nullptr && inspect->config && inspect->pretty;
   const bool has_template = !format.empty() && format != "json";
   return (has_content || has_template) && !to_terminal ? result : escape_text(result);
+}
+
+int finish_output() {
+  const Status flushed = flush_standard_output();
+  if (flushed) return 0;
+  (void)std::fprintf(stderr, "shoal: %s\n", flushed.error().message.c_str());
+  return exit_code(flushed.error().code);
+}
+
+void flush_output_or_exit() {
+  if (const int code = finish_output(); code != 0) std::_Exit(code);
 }
 
 EscapedWarnings::EscapedWarnings() : target_(std::cerr.rdbuf(this)) {}

@@ -15,6 +15,12 @@ namespace shoal::cli {
 std::string printable_result(const Invocation& invocation, const std::string& result,
                              bool to_terminal);
 
+// Flushes standard output. If a write has failed, it prints why and returns that error's exit code.
+// Otherwise it returns 0.
+int finish_output();
+// For a stream of logs, which must not go on without a reader. As with SIGPIPE, the program ends.
+void flush_output_or_exit();
+
 // While this object exists, everything written to std::cerr is escaped, except newlines and tabs.
 // A progress display that moves the cursor must write to std::clog instead.
 class EscapedWarnings final : private std::streambuf {

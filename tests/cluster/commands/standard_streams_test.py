@@ -34,6 +34,14 @@ class StandardStreamsTest(DockerTest):
         self.shell(f"shoal-state backup copy - --unlock-key-file - <key | {restore} - "
                    "--unlock-key-file key; shoal config inspect marker")
 
+    def test_a_full_output_gets_a_message(self):
+        self.shell("shoal run -d --name full busybox sh -c 'seq 9999; exec sleep 900'")
+        self.addCleanup(self.shell, "shoal rm -f full")
+        for words in ("--help", "ps", "inspect full", "logs -f full", "exec full yes",
+                      "run --rm busybox echo lost", "events --since 1h"):
+            self.assertIn("standard output: No space left",
+                          self.shell(f"shoal {words} >/dev/full", 8), words)
+
     def assert_spares_a_terminal(self, command):
         self.assertIn("redirect", self.shell(f"script -qec {shlex.quote(command)} /dev/null", 2))
 
