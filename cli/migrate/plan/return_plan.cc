@@ -15,7 +15,7 @@ namespace {
 
 // Without a task in Shoal, only the marks show that the service's bound files have left a node.
 // `nodes` are in the Swarm.
-std::vector<std::string> follow_moves(std::vector<std::string> nodes, const Service& service,
+std::vector<std::string> follow_binds(std::vector<std::string> nodes, const Service& service,
                                       const Situation& situation, Remarks& remarks) {
   const std::set<std::string> paths = writable_binds(service.spec);
   const auto successor_of = [&](const Host& host) -> const std::string* {
@@ -217,7 +217,7 @@ Return plan_return(const Situation& situation, const Scope& scope, const Group& 
     follow_data(own, situation, returning, plan.remarks);
     // Before the service has run in Shoal, a mark may be left from an earlier migration.
     if (service->phase == Phase::kMoved && (own == nullptr || own->running == 0)) {
-      returning.nodes = follow_moves(std::move(returning.nodes), *service, situation, plan.remarks);
+      returning.nodes = follow_binds(std::move(returning.nodes), *service, situation, plan.remarks);
     }
     review_ports(returning, situation.swarm, "Swarm", plan.remarks);
     check_nodes(situation, returning, plan.remarks);

@@ -2,10 +2,10 @@
 
 #include <algorithm>
 #include <array>
-#include <filesystem>
 #include <map>
 
 #include "base/template/template.h"
+#include "model/spec/mount_rules.h"
 
 namespace shoal::cli::migrate {
 namespace {
@@ -174,10 +174,7 @@ std::set<std::string> writable_binds(const Value& spec) {
   std::set<std::string> paths;
   for (const Value& mount : items_at(spec, kMountsPath)) {
     if (text_at(mount, "Type") != "bind" || flag_at(mount, "ReadOnly")) continue;
-    paths.insert(std::filesystem::path(text_at(mount, "Source") + "/")
-                     .lexically_normal()
-                     .parent_path()
-                     .string());
+    paths.insert(clean_path(text_at(mount, "Source")));
   }
   return paths;
 }
