@@ -1,4 +1,5 @@
-// An update keeps to its parallelism and delay, takes its failure action, and ends.
+// An update keeps to its parallelism and delay, watches its first batch, takes its failure action,
+// and ends.
 #include <algorithm>
 
 #include "tests/sim/orchestrator/rules.h"
@@ -40,24 +41,36 @@ bool has_failed(const Timeline& timeline, const ServiceRecord& service) {
          service.config().most_failures * static_cast<double>(slots);
 }
 
-// Returns true while the replacement is starting, or the delay after its start has not passed.
-bool is_busy(const Timeline& timeline, const ServiceRecord& service, const Decision& decision,
-             const TaskRecord& record) {
+// Returns how long a slot keeps its turn in an update after its replacement has begun to run.
+Duration rest_in_update(const Timeline& timeline, const ServiceRecord& service) {
+  const UpdateConfig& config = service.config();
+  const bool proven = std::ranges::any_of(service.tasks, [&](const TaskRecord* record) {
+    const WallTime since = record->task.status.running_at;
+    return record->task.revision == service.service.revision && since != WallTime() &&
+           timeline.now() >= since + config.monitor;
+  });
+  const bool watches = !proven && service.service.update.state == UpdateState::kUpdating;
+  return watches ? std::max(config.delay, config.monitor) : config.delay;
+}
+
+// Returns true while the replacement is starting, or has run for less than `rest`.
+bool is_busy(const Timeline& timeline, const Decision& decision, const TaskRecord& record,
+             Duration rest) {
   if (!(record.wanted() || record.standby()) || decision.causes.contains(record.task.id)) {
     return false;
   }
-  return !record.serving() ||
-         timeline.now() < record.task.status.running_at + service.config().delay;
+  return !record.serving() || timeline.now() < record.task.status.running_at + rest;
 }
 
 struct Pace {
-  size_t busy = 0;     // slots whose replacement is starting, or whose delay has not passed
+  size_t busy = 0;     // slots whose replacement is starting, or still rests
   size_t emptied = 0;  // slots whose old task was stopped, and whose replacement has no node
   size_t stalled = 0;  // those of them whose replacement fits on no node
   size_t filled = 0;   // other slots that got a node, possibly in the place of a stopped task
 };
 
 Pace pace_of(const Timeline& timeline, const ServiceRecord& service, const Decision& decision) {
+  const Duration rest = rest_in_update(timeline, service);
   Pace pace;
   for (const auto& [slot, history] : service.slots) {
     if (decision.opened.contains(slot)) continue;
@@ -74,7 +87,7 @@ Pace pace_of(const Timeline& timeline, const ServiceRecord& service, const Decis
       ++pace.emptied;
       const TaskRecord& last = *history.back();
       if (last.pending() && !timeline.fits_anywhere(service, last)) ++pace.stalled;
-    } else if (is_busy(timeline, service, decision, *record)) {
+    } else if (is_busy(timeline, decision, *record, rest)) {
       ++pace.busy;
     }
   }
@@ -102,7 +115,7 @@ void check_pace(const Timeline& timeline, const ServiceRecord& service, const De
   const size_t count = decision.opened.size() + pace.busy + pace.emptied -
                        std::min(pace.emptied, pace.filled + excused);
   if (config.parallelism != 0 && count > config.parallelism) {
-    timeline.fail(service, "an update exceeds its parallelism or cuts its delay short", slot);
+    timeline.fail(service, "an update exceeds its parallelism or cuts a wait short", slot);
   }
   if (count > 1) timeline.report().saw("an update replaces several tasks concurrently");
   if (config.delay != Duration() && config.parallelism == 1 && !service.opened.empty()) {
@@ -120,7 +133,7 @@ void check_move_pace(const Timeline& timeline, const ServiceRecord& service,
     const TaskRecord* record = replacement_in(service, service.moved, slot);
     if (record == nullptr || decision.moved.contains(slot)) continue;
     const bool drained = timeline.availability(record->task.node_id) == Availability::kDrain;
-    if (!drained && is_busy(timeline, service, decision, *record)) ++count;
+    if (!drained && is_busy(timeline, decision, *record, service.config().delay)) ++count;
   }
   const uint32_t limit = service.spec().update.parallelism;
   if (limit != 0 && count > limit) {
