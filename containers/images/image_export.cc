@@ -5,7 +5,9 @@
 #include <cstring>
 #include <fstream>
 
+#include "containers/images/registry_errors.h"
 #include "containers/images/registry_reader.h"
+#include "containers/images/registry_retry.h"
 #include "containers/oci/image_platform.h"
 #include "model/container/image_name.h"
 
@@ -118,6 +120,28 @@ Status copy_blob_to_file(Containerd& containerd, const Blob& blob, const std::st
   return state();
 }
 
+// A later attempt skips the layers that the registry has by then.
+Result<std::string> upload_with_retries(
+    const Registries& registries, const std::string& directory, const std::string& reference,
+    RegistryAccess access, const std::function<void(const images::PushProgress&)>& report) {
+  const auto deadline = std::chrono::steady_clock::now() + access.timeout;
+  RegistryRetry retry;
+  while (true) {
+    Result<std::string> digest = registries.upload(directory, reference, access);
+    const auto now = std::chrono::steady_clock::now();
+    if (digest || access.stop.stop_requested()) return digest;
+    if (!retry.has_progress() && is_broken_upload(digest.error())) retry.note_progress(now);
+    const auto delay = retry.delay_after(digest.error(), now);
+    if (!delay || now + *delay >= deadline) return digest;
+    images::PushProgress progress;
+    progress.set_step(images::PushProgress::RETRYING);
+    progress.set_reason(digest.error().message);
+    report(progress);
+    pause_before_retry(*delay, access.stop);
+    access.timeout = deadline - now - *delay;
+  }
+}
+
 Status push_tag(Images& store, const containerd::Image& record, const RegistryAccess& access,
                 const std::function<void(const images::PushProgress&)>& report) {
   const auto work = SHOAL_TRY(store.new_writer());
@@ -138,8 +162,8 @@ Status push_tag(Images& store, const containerd::Image& record, const RegistryAc
     SHOAL_TRY(
         copy_blob_to_file(store.containerd(), blob, work->directory() + "/" + file, access.stop));
   }
-  const std::string digest =
-      SHOAL_TRY(store.registries().upload(work->directory(), record.name(), access));
+  const std::string digest = SHOAL_TRY(
+      upload_with_retries(store.registries(), work->directory(), record.name(), access, report));
   report_layers(images::PushProgress::LAYER_PUSHED);
   SHOAL_TRY(
       store.names().note_push(record, digest, registry_origin(record.name(), access.insecure)));

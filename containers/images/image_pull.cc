@@ -1,10 +1,8 @@
 #include "containers/images/image_pull.h"
 
 #include <algorithm>
-#include <condition_variable>
 #include <filesystem>
 #include <map>
-#include <mutex>
 #include <set>
 
 #include "base/runtime/files.h"
@@ -14,6 +12,7 @@
 #include "containers/images/images.h"
 #include "containers/images/registry_errors.h"
 #include "containers/images/registry_reader.h"
+#include "containers/images/registry_retry.h"
 #include "containers/oci/image_platform.h"
 #include "model/container/image_name.h"
 
@@ -22,13 +21,6 @@ namespace {
 
 using containers::PullProgress;
 
-// Docker also tries five times.
-constexpr int kMaxPullAttempts = 5;
-// The delay doubles with each attempt.
-constexpr std::chrono::milliseconds kFirstPullDelay{500};
-constexpr std::chrono::milliseconds kMaxPullDelay{5000};
-// Docker's delays add up to this, so a registry that has answered may be away for as long.
-constexpr std::chrono::seconds kMaxRegistryOutage{50};
 // A download that receives nothing for this long is ended and retried.
 constexpr std::chrono::minutes kStallTime{2};
 // This is well within the life of the writer's lease.
@@ -74,34 +66,26 @@ class ImagePull {
   }
 
  private:
-  // Before the registry has answered, only a broken connection is retried, so that a wrong address
-  // fails quickly. Afterwards (`answered`), the registry may also be restarting.
+  // `answered` says that the registry has served an earlier request of this pull.
   Result<std::string> with_retries(const std::function<Result<std::string>()>& request,
                                    bool answered) const {
-    std::chrono::milliseconds delay = kFirstPullDelay;
-    std::chrono::steady_clock::time_point outage_ends;
+    RegistryRetry retry;
     uint64_t max_bytes = 0;
-    for (int attempt = 1;; ++attempt, delay = std::min(2 * delay, kMaxPullDelay)) {
+    while (true) {
       auto result = request();
       if (result || access_.stop.stop_requested()) return result;
       const auto now = std::chrono::steady_clock::now();
-      if (answered && (attempt == 1 || last_bytes_ > max_bytes)) {
-        outage_ends = now + kMaxRegistryOutage;
+      if (answered && (!retry.has_progress() || last_bytes_ > max_bytes)) {
+        retry.note_progress(now);
         max_bytes = last_bytes_;
       }
-      if (attempt >= kMaxPullAttempts && now >= outage_ends) return result;
-      const Error& error = result.error();
-      if (is_rate_limit(error)) return result;
-      if (answered ? error.code != ErrorClass::kUnavailable : !is_transient_registry_error(error)) {
-        return result;
-      }
+      const auto delay = retry.delay_after(result.error(), now);
+      if (!delay) return result;
       PullProgress progress;
       progress.set_step(PullProgress::RETRYING);
-      progress.set_reason(error.message);
+      progress.set_reason(result.error().message);
       report_(progress);
-      std::mutex mutex;
-      std::unique_lock lock(mutex);
-      std::condition_variable_any().wait_for(lock, access_.stop, delay, [] { return false; });
+      pause_before_retry(*delay, access_.stop);
     }
   }
 

@@ -115,6 +115,13 @@ bool is_transient_registry_error(const Error& error) {
   return error.reason == ErrorReason::kRegistryConnectionBroken;
 }
 
+bool is_broken_upload(const Error& error) {
+  return error.code == ErrorClass::kUnavailable &&
+         !has_phrase(error.message, {"x509: ", "pinging container registry"}) &&
+         has_phrase(error.message,
+                    {"writing blob", "writing manifest", "to reuse blob", "an upload to registry"});
+}
+
 bool is_rate_limit(const Error& error) { return error.reason == ErrorReason::kRegistryRateLimited; }
 
 bool logs_rate_limit(std::string_view line, const std::string& host) {

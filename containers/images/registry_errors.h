@@ -26,6 +26,8 @@ Error outside_subnets_error(const std::string& host, const std::string& other);
 
 // Returns whether a connection broke or the registry failed in a way that a retry may cure.
 bool is_transient_registry_error(const Error& error);
+// Returns whether a push lost its registry after the first request.
+bool is_broken_upload(const Error& error);
 // Returns whether the registry answered with status 429. Like Docker, Shoal does not retry that.
 bool is_rate_limit(const Error& error);
 // Returns whether a line of skopeo's debug log says that this registry answered with status 429.

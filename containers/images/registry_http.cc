@@ -3,10 +3,8 @@
 #include <algorithm>
 #include <boost/json/array.hpp>
 #include <boost/json/object.hpp>
-#include <condition_variable>
 #include <cstdlib>
 #include <filesystem>
-#include <mutex>
 #include <span>
 
 #include "base/codec/json.h"
@@ -17,6 +15,7 @@
 #include "base/types/strings.h"
 #include "containers/images/insecure_subnets.h"
 #include "containers/images/registry_errors.h"
+#include "containers/images/registry_retry.h"
 #include "containers/oci/image_limits.h"
 
 namespace shoal::worker {
@@ -72,11 +71,18 @@ std::string upload_options(const RegistryRequest& request) {
                                  : curl_option("upload-file", request.upload));
 }
 
-std::string challenge_parameter(const std::string& challenge, const std::string& name) {
-  const size_t at = to_lowercase(challenge).find(name + "=\"");
-  if (at == challenge.npos) return "";
-  const size_t start = at + name.size() + 2;
-  return challenge.substr(start, challenge.find('"', start) - start);
+// Consumes a quoted string, or the text up to the next comma or space.
+std::string take_challenge_value(std::string_view& rest) {
+  const bool quoted = rest.starts_with('"');
+  const std::string_view ends = quoted ? "\"" : ", \t";
+  std::string value;
+  size_t at = quoted ? 1 : 0;
+  for (; at < rest.size() && !ends.contains(rest[at]); ++at) {
+    if (quoted && rest[at] == '\\' && at + 1 < rest.size()) ++at;
+    value += rest[at];
+  }
+  rest.remove_prefix(std::min(rest.size(), at + 1));
+  return value;
 }
 
 // `pointer` is a JSON Pointer (RFC 6901).
@@ -95,10 +101,7 @@ bool serves(const RegistryAnswer& answer, const RegistryRequest& request) {
 bool wait_as_asked(const std::string& retry_after, const std::stop_token& stop) {
   const auto seconds = parse_number<unsigned>(retry_after);
   if (!seconds || *seconds > kMaxRetryAfterSeconds) return false;
-  std::mutex mutex;
-  std::unique_lock lock(mutex);
-  std::condition_variable_any().wait_for(lock, stop, std::chrono::seconds(*seconds),
-                                         [] { return false; });
+  pause_before_retry(std::chrono::seconds(*seconds), stop);
   return !stop.stop_requested();
 }
 
@@ -131,6 +134,28 @@ Result<RegistryAnswer> parse_registry_answer(const std::string& text) {
     value += given;
   }
   return answer;
+}
+
+std::optional<TokenService> find_token_service(std::string_view challenges) {
+  std::optional<TokenService> found;
+  const auto skip = [&challenges](std::string_view characters) {
+    challenges.remove_prefix(std::min(challenges.size(), challenges.find_first_not_of(characters)));
+  };
+  for (skip(", \t"); !challenges.empty(); skip(", \t")) {
+    const std::string word = to_lowercase(challenges.substr(0, challenges.find_first_of("=, \t")));
+    challenges.remove_prefix(word.size());
+    skip(" \t");
+    if (!challenges.starts_with('=')) {  // The word is the scheme of the next challenge.
+      if (found) break;
+      if (word == "bearer") found.emplace();
+      continue;
+    }
+    skip("= \t");
+    const std::string value = take_challenge_value(challenges);
+    if (found && word == "realm") found->realm = value;
+    if (found && word == "service") found->service = value;
+  }
+  return found;
 }
 
 // One request to one endpoint, with its authentication and its redirects.
@@ -168,13 +193,13 @@ class RegistryHttp::Call {
       return answer;
     }
     // This also renews a token that has expired.
-    const std::string challenge = answer->headers["www-authenticate"];
-    if (to_lowercase(challenge).find("bearer ") == challenge.npos) {
+    const auto issuer = find_token_service(answer->headers["www-authenticate"]);
+    if (!issuer) {
       if (endpoint_.auth.username().empty()) return answer;
       endpoint_.authorization = basic_authorization();
       return follow(request);
     }
-    answer = request_token(challenge, request);
+    answer = request_token(*issuer, request);
     if (!answer || answer->status != kHttpOk) return answer;
     std::string token = string_in_body(*answer, "/token");
     if (token.empty()) token = string_in_body(*answer, "/access_token");
@@ -189,7 +214,7 @@ class RegistryHttp::Call {
     return "Basic " + to_base64(as_bytes(auth.username() + ":" + auth.password()));
   }
 
-  Result<RegistryAnswer> request_token(const std::string& challenge,
+  Result<RegistryAnswer> request_token(const TokenService& issuer,
                                        const RegistryRequest& request) const {
     const containers::RegistryAuth& auth = endpoint_.auth;
     std::vector<std::string> fields;
@@ -197,8 +222,7 @@ class RegistryHttp::Call {
       fields.push_back("scope=repository:" + endpoint_.repository +
                        (request.method.empty() ? ":pull" : ":pull,push"));
     }
-    const std::string service = challenge_parameter(challenge, "service");
-    if (!service.empty()) fields.push_back("service=" + service);
+    if (!issuer.service.empty()) fields.push_back("service=" + issuer.service);
     std::string config;
     if (!auth.identity_token().empty()) {
       fields.insert(fields.end(), {"grant_type=refresh_token", "client_id=shoal",
@@ -210,7 +234,7 @@ class RegistryHttp::Call {
       config = "get\n";
     }
     for (const std::string& field : fields) config += curl_option("data-urlencode", field);
-    return curl(challenge_parameter(challenge, "realm"), config, {});
+    return curl(issuer.realm, config, {});
   }
 
   // curl could follow redirects, but each host has its own proxy rule.

@@ -14,6 +14,7 @@
 #include <map>
 #include <optional>
 #include <string>
+#include <string_view>
 #include <vector>
 
 #include "containers/images/registry.h"
@@ -53,6 +54,13 @@ struct RegistryAnswer {
 // Splits what `curl --dump-header -` prints. Fails with kUnavailable, or with kResourceExhausted
 // if the answer exceeds a limit.
 Result<RegistryAnswer> parse_registry_answer(const std::string& text);
+
+struct TokenService {
+  std::string realm;  // its URL
+  std::string service;
+};
+// Finds the Bearer challenge among those of a WWW-Authenticate header (RFC 9110, section 11.6.1).
+std::optional<TokenService> find_token_service(std::string_view challenges);
 
 class RegistryHttp {
  public:

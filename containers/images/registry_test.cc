@@ -7,6 +7,7 @@
 #include "containers/images/image_policy.h"
 #include "containers/images/registry_errors.h"
 #include "containers/images/registry_http.h"
+#include "containers/images/registry_retry.h"
 #include "containers/images/registry_rules.h"
 #include "containers/images/registry_settings.h"
 #include "containers/oci/image_platform.h"
@@ -260,6 +261,46 @@ TEST(ProgramOptions, InputsAreReadableAndTheCallerCanEndTheProgram) {
   options.keep_going = [] { return false; };
   EXPECT_EQ(run_program({"sleep", "60"}, kLong, {}, options).error().code,
             ErrorClass::kDeadlineExceeded);
+}
+
+TEST(RegistryChallenges, BearerIsFoundInAnyPosition) {
+  for (const char* header : {
+           R"(Bearer realm="https://r/t?a=b,c",service="r")",
+           R"(Basic realm="Registry", Bearer realm="https://r/t?a=b,c",service="r")",
+           R"(bearer Service=r, REALM = "https://r/t?a=b,c", Basic realm="x", service="y")",
+           R"(Basic realm="a \", Bearer realm=x", Bearer realm="https://r/t?a=b,c", service=r)",
+           R"(Negotiate, Other YQ==, Bearer service=r,other_realm="x",realm="https://r/t?a=b,c")",
+       }) {
+    const TokenService found = find_token_service(header).value_or(TokenService());
+    EXPECT_EQ(found.realm, "https://r/t?a=b,c") << header;
+    EXPECT_EQ(found.service, "r") << header;
+  }
+  for (const char* header : {"", R"(Basic realm="bearer only")", "=", "a=", R"(a="\)", "\"\""}) {
+    EXPECT_FALSE(find_token_service(header).has_value()) << header;
+  }
+}
+
+// Returns how long a push waits in all, if skopeo keeps failing with this complaint.
+std::chrono::milliseconds total_push_delay(const char* complaint) {
+  const Error error = registry_error(complaint, "r", {});
+  RegistryRetry retry;
+  const RegistryRetry::Time start;
+  if (is_broken_upload(error)) retry.note_progress(start);
+  std::chrono::milliseconds total{0};
+  while (const auto delay = retry.delay_after(error, start + total)) total += *delay;
+  return total;
+}
+
+TEST(RegistryRetries, OnlyARegistryThatHasAnsweredIsAwaitedForLong) {
+  EXPECT_EQ(total_push_delay("writing blob: HTTP status: 503 Service Unavailable").count(), 52'500);
+  EXPECT_EQ(total_push_delay("writing blob: dial tcp: connection refused").count(), 52'500);
+  EXPECT_EQ(total_push_delay("pinging container registry r: unexpected EOF").count(), 7500);
+  for (const char* complaint :
+       {"pinging container registry r: dial tcp: connection refused",
+        "trying to reuse blob sha256:1 at destination: pinging container registry r: dial tcp",
+        "writing blob: toomanyrequests: later", "writing blob: authentication required"}) {
+    EXPECT_EQ(total_push_delay(complaint).count(), 0) << complaint;
+  }
 }
 
 TEST(RegistryRules, CredentialHelpersAreListedInOrder) {

@@ -4,6 +4,7 @@
 
 #include "base/codec/json.h"
 #include "base/runtime/files.h"
+#include "base/types/format.h"
 #include "containers/images/registry_errors.h"
 #include "containers/images/registry_http.h"
 #include "containers/oci/image_config.h"
@@ -38,14 +39,19 @@ class CurlUpload {
 
  private:
   Result<RegistryAnswer> send(const RegistryRequest& request) {
-    RegistryAnswer answer = SHOAL_TRY(http_.probe(request, time_left(), access_.stop));
-    if (answer.status / 100 == 2) return answer;
-    if (answer.status == kHttpTooManyRequests) {
+    Result<RegistryAnswer> answer = http_.probe(request, time_left(), access_.stop);
+    const std::string failed = "an upload to registry " + image_.registry + " failed";
+    // curl itself fails if the connection does.
+    if (!answer && answer.error().code == ErrorClass::kInternal) {
+      return unavailable(format("{} ({})", failed, answer.error().message));
+    }
+    if (!answer || answer->status / 100 == 2) return answer;
+    if (answer->status == kHttpTooManyRequests) {
       return registry_error("toomanyrequests: status 429", image_.registry, {});
     }
-    const std::string text = "registry " + image_.registry + " answered an upload with status " +
-                             std::to_string(answer.status) + ": " + quote_input(answer.body);
-    return answer.status >= kHttpServerError ? unavailable(text) : permission_denied(text);
+    const std::string text =
+        format("{} with status {}: {}", failed, answer->status, quote_input(answer->body));
+    return answer->status >= kHttpServerError ? unavailable(text) : permission_denied(text);
   }
 
   Duration time_left() const { return deadline_ - std::chrono::steady_clock::now(); }

@@ -139,6 +139,8 @@ Status send_push_step(Exchange& exchange, const images::PushProgress& progress) 
       return send_progress(exchange, layer_line(progress.layer(), "Preparing"));
     case images::PushProgress::LAYER_PUSHED:
       return send_progress(exchange, layer_line(progress.layer(), "Pushed"));
+    case images::PushProgress::RETRYING:
+      return send_status_line(exchange, "Retrying: " + progress.reason());
     case images::PushProgress::TAG_PUSHED:
       SHOAL_TRY(
           send_status_line(exchange, progress.tag() + ": digest: " + progress.digest() +

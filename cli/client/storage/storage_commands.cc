@@ -81,6 +81,8 @@ std::string push_step_line(const images::PushProgress& progress) {
       return layer + ": Preparing\n";
     case images::PushProgress::LAYER_PUSHED:
       return layer + ": Pushed\n";
+    case images::PushProgress::RETRYING:
+      return "Retrying: " + progress.reason() + "\n";
     case images::PushProgress::TAG_PUSHED:
       return progress.tag() + ": digest: " + progress.digest() +
              " size: " + std::to_string(progress.manifest_bytes()) + "\n";

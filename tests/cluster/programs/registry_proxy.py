@@ -21,6 +21,8 @@ each request with credentials, and DIRECTORY/ranges each Range. Other files ther
     tokens    As on Docker Hub, a request needs a bearer token, and blobs are redirected to another
               host, which refuses a request that carries the token. If the file is not empty, only
               the login USER:PASSWORD in it gets a token. A token is valid for two requests of curl.
+    basic     With `tokens`, the challenge offers Basic before Bearer, and a password works too.
+    hiccup    The proxy removes it, and answers an upload of skopeo with status 503.
     realm     The token service is at the SCHEME://HOST:PORT in the file.
 
 It also serves as an HTTP proxy, and then sends the requests for every host to the same registry.
@@ -95,10 +97,11 @@ class Handler(BaseHTTPRequestHandler):
             return self.issue_token()
         if self.path.startswith("/storage/"):
             return self.answer(400) if token else self.forward(self.path.removeprefix("/storage"))
-        if steered("tokens"):
+        if steered("tokens") and not (steered("basic") and (token or "").startswith("Basic ")):
             if uses_left.get(token, 0) <= 0:
                 realm = text_of("realm") or "http://127.0.0.1:5001"
-                return self.answer(401, WWW_Authenticate=CHALLENGE.format(realm))
+                basic = 'Basic realm="test", ' if steered("basic") else ""
+                return self.answer(401, WWW_Authenticate=basic + CHALLENGE.format(realm))
             uses_left[token] -= 1
         note("requests", self.command, self.path)
         storage = text_of("storage") or ("localhost:5001" if steered("tokens") else "")
@@ -133,7 +136,12 @@ class Handler(BaseHTTPRequestHandler):
         if "Range" in headers:
             note("ranges", headers["Range"])
         headers.pop("Transfer-Encoding", None)
-        registry.request(self.command, path, self.body() or None, headers)
+        upload = self.body()
+        if steered("hiccup") and upload and "curl" not in self.headers["User-Agent"]:
+            (DIRECTORY / "hiccup").unlink()
+            self.answer(503)
+            return
+        registry.request(self.command, path, upload or None, headers)
         answer = registry.getresponse()
         body = answer.read()
         delays = (DIRECTORY / "busy").read_text().splitlines() if steered("busy") else []

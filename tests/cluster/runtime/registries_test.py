@@ -142,6 +142,17 @@ class Registries(RegistryTest):
         self.shoal("pull", "mirrored:1")
         self.assertEqual(self.version("mirrored:1"), "mirrored")
 
+    def test_a_push_outlasts_a_failed_upload(self):
+        self.steer("hiccup")
+        self.assertRegex(self.upload(f"{PROXY}/retried"), "(?s)Retrying: .*503.*digest: sha256:")
+
+    def test_a_registry_may_offer_basic_before_bearer(self):
+        self.steer("tokens", f"{USER}:{PASSWORD}")
+        self.steer("basic")
+        self.assertIn("Succeeded", self.log_in(PROXY))
+        self.assertIn("digest: sha256:", self.upload(f"{PROXY}/either"))
+        self.assertIn("Status: ", self.download(f"{PROXY}/either:1"))
+
     def test_a_push_to_another_upload_host_is_refused(self):
         for scheme in ("password", "tokens"):
             self.steer(scheme)
