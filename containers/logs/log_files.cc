@@ -8,7 +8,9 @@
 #include <algorithm>
 #include <array>
 #include <cerrno>
+#include <compare>
 #include <cstdio>
+#include <utility>
 
 #include "base/runtime/thread_start.h"
 
@@ -54,6 +56,17 @@ void LogWriter::open() {
   size_ = fstat(file_.get(), &found) == 0 ? static_cast<uint64_t>(found.st_size) : 0;
 }
 
+// An administrator may truncate, rename or delete the file while the container runs.
+void LogWriter::follow_path() {
+  struct stat own{};
+  struct stat named{};
+  const bool is_open = fstat(file_.get(), &own) == 0;
+  if (stat(path_.c_str(), &named) != 0 ? errno == ENOENT : !is_open || named.st_ino != own.st_ino) {
+    return open();
+  }
+  size_ = static_cast<uint64_t>(own.st_size);
+}
+
 void LogWriter::rotate() {
   if (compressor_.joinable()) compressor_.join();
   if (bounds_.compress) {
@@ -77,6 +90,7 @@ void LogWriter::rotate() {
 }
 
 bool LogWriter::write(std::string_view lines) {
+  if (!lines.empty()) follow_path();
   while (!lines.empty()) {
     const uint64_t room = bounds_.bytes - std::min(size_, bounds_.bytes);
     size_t count = lines.size() <= room ? lines.size() : lines.substr(0, room).rfind('\n') + 1;
@@ -101,18 +115,23 @@ LogReader::LogReader(std::string path, std::optional<uint64_t> tail) : path_(std
 }
 
 bool LogReader::advance() {
-  // How old the file is that was read; when it is gone, all that are there are newer.
+  // How old the file is that was read. If it is gone, the next one is the oldest that is newer.
   uint32_t age = 0;
+  uint32_t first_older = kMostFiles;
   struct stat own {};
   struct stat found {};
   fstat(file_.get(), &own);
   for (; age < kMostFiles; ++age) {
     const std::string path = rotated_path(path_, age);
     const bool plain = stat(path.c_str(), &found) == 0;
-    if (!plain && stat((path + ".gz").c_str(), &found) != 0) break;
-    const bool is_copy = !plain && found.st_mtim.tv_sec == own.st_mtim.tv_sec &&
-                         found.st_mtim.tv_nsec == own.st_mtim.tv_nsec;
-    if (inode_ != 0 && (found.st_ino == inode_ || is_copy)) break;
+    if (!plain && stat((path + ".gz").c_str(), &found) != 0) {
+      age = std::min(age, first_older);
+      break;
+    }
+    const auto order = std::pair(found.st_mtim.tv_sec, found.st_mtim.tv_nsec) <=>
+                       std::pair(own.st_mtim.tv_sec, own.st_mtim.tv_nsec);
+    if (inode_ != 0 && (found.st_ino == inode_ || (!plain && std::is_eq(order)))) break;
+    if (age > 0 && std::is_lt(order)) first_older = std::min(first_older, age);
   }
   if (age == 0) return false;
   // Written to until it was put aside: what came after the last look is still to be read.
@@ -127,7 +146,16 @@ bool LogReader::advance() {
   compressed_.reset();
   if (!plain) compressed_.reset(gzdopen(fcntl(file_.get(), F_DUPFD_CLOEXEC, 0), "r"), gzclose);
   inode_ = found.st_ino;
+  first_line_.clear();
   return true;
+}
+
+// The size would not show it, because the file may have grown again since.
+bool LogReader::was_truncated() const {
+  if (first_line_.empty()) return false;
+  std::string start(first_line_.size(), '\0');
+  const ssize_t size = pread(file_.get(), start.data(), start.size(), 0);
+  return size >= 0 && start != first_line_;
 }
 
 bool LogReader::fill() {
@@ -137,9 +165,26 @@ bool LogReader::fill() {
                          : file_.valid() ? ::read(file_.get(), piece.data(), piece.size())
                                          : 0;
     if (size < 0 && errno == EINTR && !compressed_) continue;
+    if (was_truncated()) {
+      lseek(file_.get(), 0, SEEK_SET);
+      first_line_.clear();
+      buffer_.clear();
+      continue;
+    }
     if (size > 0) {
-      buffer_.append(piece.data(), static_cast<size_t>(size));
+      const std::string_view text(piece.data(), static_cast<size_t>(size));
+      // `echo >FILE` leaves an empty line at the start, which does not count.
+      if (!compressed_ && first_line_.find('\n', 1) == std::string::npos) {
+        const size_t end = first_line_.append(text).find('\n', 1);
+        if (end != std::string::npos) first_line_.resize(end + 1);
+      }
+      buffer_.append(text);
       return true;
+    }
+    // The file may also have been cut to a part of its size.
+    if (struct stat own{}; !compressed_ && fstat(file_.get(), &own) == 0 &&
+                           own.st_size < lseek(file_.get(), 0, SEEK_CUR)) {
+      lseek(file_.get(), own.st_size, SEEK_SET);
     }
     if (!advance()) return false;
   }

@@ -35,6 +35,7 @@ class LogWriter {
 
  private:
   void open();
+  void follow_path();
   void rotate();
 
   const std::string path_;
@@ -64,11 +65,13 @@ class LogReader {
   bool advance();
   void skip_to_tail(uint64_t tail);
   bool fill();
+  bool was_truncated() const;
 
   const std::string path_;
   UniqueFd file_;
   std::shared_ptr<gzFile_s> compressed_;  // reads `file_` if that is compressed
   uint64_t inode_ = 0;
+  std::string first_line_;  // of a plain `file_`; its time tells it from any later one
   bool drained_ = false;  // read once more after it was put aside
   std::string buffer_;    // what was read and not told yet
 };

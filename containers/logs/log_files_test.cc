@@ -4,6 +4,7 @@
 #include <gtest/gtest.h>
 
 #include <filesystem>
+#include <fstream>
 #include <random>
 
 #include "base/codec/json.h"
@@ -165,6 +166,49 @@ TEST_F(LogFiles, AFollowerSeesEveryLineOnceWhileFilesAreCompressed) {
   EXPECT_FALSE(std::filesystem::exists(path_ + ".1") || std::filesystem::exists(path_ + ".4.gz"));
   EXPECT_THAT(run_program({"zcat", path_ + ".3.gz"}, std::chrono::seconds(60), {}).value(),
               testing::EndsWith(" stdout F 43\n"));
+}
+
+TEST_F(LogFiles, AFollowerAndTheWriterNoticeATruncation) {
+  LogWriter log(path_, {.bytes = 150, .files = 2});  // three lines each
+  LogReader reader(path_, std::nullopt);
+  write(log, "1");
+  write(log, "2");
+  EXPECT_THAT(read(reader), ElementsAre("1\n", "2\n"));
+  std::filesystem::resize_file(path_, 0);
+  EXPECT_THAT(read(reader), IsEmpty());
+  write(log, "3");
+  EXPECT_THAT(read(reader), ElementsAre("3\n"));
+  // The file outgrows the reader's position before the next read.
+  std::filesystem::resize_file(path_, 0);
+  write(log, "4");
+  const uintmax_t one_line = std::filesystem::file_size(path_);
+  write(log, "5");
+  EXPECT_THAT(read(reader), ElementsAre("4\n", "5\n"));
+  std::filesystem::resize_file(path_, one_line);
+  EXPECT_THAT(read(reader), IsEmpty());
+  write(log, "6");
+  EXPECT_THAT(read(reader), ElementsAre("6\n"));
+  for (const char* text : {"7", "8"}) {
+    std::ofstream(path_) << "\n";
+    EXPECT_THAT(read(reader), IsEmpty());
+    write(log, text);
+    EXPECT_THAT(read(reader), ElementsAre(std::string(text) + "\n"));
+  }
+  EXPECT_FALSE(std::filesystem::exists(path_ + ".1"));
+}
+
+TEST_F(LogFiles, ADeletedFileIsCreatedAgainAndOlderFilesAreNotRepeated) {
+  LogWriter log(path_, {.bytes = 100, .files = 3});  // two lines each
+  LogReader reader(path_, std::nullopt);
+  for (const char* text : {"1", "2", "3"}) write(log, text);
+  EXPECT_THAT(read(reader), ElementsAre("1\n", "2\n", "3\n"));
+  std::filesystem::last_write_time(path_ + ".1",
+                                   std::filesystem::last_write_time(path_) - std::chrono::hours(1));
+  std::filesystem::remove(path_);
+  write(log, "4");
+  EXPECT_THAT(read(reader), ElementsAre("4\n"));
+  LogReader later(path_, std::nullopt);
+  EXPECT_THAT(read(later), ElementsAre("1\n", "2\n", "4\n"));
 }
 
 TEST_F(LogFiles, AWriterGoesOnWhereTheLastOneEnded) {
