@@ -32,6 +32,7 @@ struct ContainerSummary {
   bool writes_shared_volume = false;  // of a plugin, or on a server such as NFS or CIFS
   // The targets of the mounts that have a source. No anonymous volume can be there.
   std::set<std::string> sourced_targets{};
+  std::set<std::string> other_volumes{};  // the named volumes that `local_volumes` leaves out
 };
 
 using SummarizeContainer = std::function<ContainerSummary(const TaskSpec&)>;

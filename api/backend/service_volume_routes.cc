@@ -3,13 +3,17 @@
 // `volume rm` sets `with_plugins`, and a prune sets `measure`. A request with neither is refused
 // only if the leader answers that a service needs the volume.
 #include <algorithm>
+#include <future>
+#include <memory>
 
 #include "api/backend/parts.h"
 #include "api/backend/routes.h"
 #include "base/runtime/log.h"
+#include "base/types/format.h"
 #include "containers/engine/containers.h"
 #include "containers/volumes/service_marker.h"
 #include "model/copy_orders.h"
+#include "model/quote.h"
 #include "worker/tasks/service_volumes.h"
 
 namespace shoal::api {
@@ -89,7 +93,8 @@ class ServiceVolumeRoutes {
       return reply(conflict("volume " + name + " is kept, because a service may need it"),
                    warn_of_kept_volumes(needed.error()));
     }
-    const auto removed = runtime_.volumes().remove(request);
+    const auto removed =
+        runtime_.volumes().remove(request, [&] { return check_no_service_mounts(name); });
     if (!removed || !named) return reply(removed);
     strand_.post([&parts = parts_, name, removed, reply] {
       if (!parts.service_volumes) return reply(removed);
@@ -98,6 +103,32 @@ class ServiceVolumeRoutes {
   }
 
  private:
+  // Blocks until the leader has answered.
+  Status check_no_service_mounts(const std::string& name) const {
+    const auto promise = std::make_shared<std::promise<NeededVolumes>>();
+    std::future<NeededVolumes> future = promise->get_future();
+    strand_.post([&parts = parts_, name, promise] {
+      const auto then = [promise](const NeededVolumes& answer) { promise->set_value(answer); };
+      if (!parts.require_running()) return then(stopping_error());
+      if (parts.service_volumes) return parts.service_volumes->find_global_user(name, then);
+      if (parts.in_cluster) return then(unavailable("this node is not connected to the leader"));
+      then(dispatch::SyncVolumesResponse());
+    });
+    const bool in_time =
+        future.wait_for(2 * worker::ServiceVolumes::kTimeout) == std::future_status::ready;
+    const NeededVolumes users =
+        in_time ? future.get() : NeededVolumes(unavailable("no leader answers"));
+    if (!users) {
+      return unavailable(format(
+          "all nodes share it, and the managers cannot say whether a service uses it ({}): try "
+          "again later",
+          users.error().message));
+    }
+    if (!users->needed().contains(name)) return ok_status();
+    return conflict(format("all nodes share it, and it is in use by service {}",
+                           quote_input(users->needed().at(name))));
+  }
+
   bool may_be_needed(const std::string& name) const {
     const worker::Volumes& volumes = runtime_.volumes().store();
     const Result<containers::Volume> volume = volumes.find(name);

@@ -126,7 +126,7 @@ Status ContainerVolumes::make_volumes(const containers::ContainerSpec& spec,
     if (mount.anonymous()) labels[Volumes::kAnonymousLabel] = "";
     const VolumeOptions options(mount.volume_options().begin(), mount.volume_options().end());
     const auto made =
-        make(mount.source(), mount.volume_plugin(), labels, options, mount.anonymous());
+        make(mount.source(), mount.volume_plugin(), labels, options, mount.anonymous(), false);
     if (!made) return mount_error(made.error());
     if (spec.labels().contains(kTaskLabel) && !mount.anonymous() &&
         made->labels().contains(Volumes::kAnonymousLabel)) {
@@ -140,9 +140,10 @@ Status ContainerVolumes::make_volumes(const containers::ContainerSpec& spec,
 Result<containers::Volume> ContainerVolumes::make(const std::string& name,
                                                   const std::string& plugin,
                                                   const std::map<std::string, std::string>& labels,
-                                                  const VolumeOptions& options, bool disposable) {
+                                                  const VolumeOptions& options, bool disposable,
+                                                  bool replaces_lost) {
   const VolumeLocks::Guard guard(names_, name);
-  if (!plugin.empty()) return drivers_->make(name, plugin, labels, options);
+  if (!plugin.empty()) return drivers_->make(name, plugin, labels, options, replaces_lost);
   // A mark outlasts its volume, but does not apply to a new one. The start of a task reports
   // errors.
   if (!disposable && !may_exist(volumes_.path_of(name))) (void)copies_.clear(name);
@@ -329,7 +330,7 @@ Result<containers::CreateVolumeResponse> ContainerVolumes::create(
       SHOAL_TRY(drivers_->choose_plugin(is_new ? "" : name, request.driver()));
   const VolumeOptions options(request.options().begin(), request.options().end());
   containers::CreateVolumeResponse response;
-  *response.mutable_volume() = SHOAL_TRY(make(name, plugin, labels, options, false));
+  *response.mutable_volume() = SHOAL_TRY(make(name, plugin, labels, options, false, true));
   return response;
 }
 
@@ -397,7 +398,7 @@ Status ContainerVolumes::check_unused(const containers::RemoveVolumeRequest& req
 
 // Who makes a container names its volumes first, and makes them then: none is lost on its way.
 Result<containers::RemoveVolumeResponse> ContainerVolumes::remove(
-    const containers::RemoveVolumeRequest& request) {
+    const containers::RemoveVolumeRequest& request, const std::function<Status()>& check_global) {
   SHOAL_TRY(table_.ready());
   containers::RemoveVolumeResponse response;
   // This may take long, so it comes before the lock. The files on a device are not deleted.
@@ -412,7 +413,7 @@ Result<containers::RemoveVolumeResponse> ContainerVolumes::remove(
       request.with_plugins() ? SHOAL_TRY(drivers_->choose_plugin(name, "")) : "";
   if (!plugin.empty()) {
     SHOAL_TRY(check_unused(request));
-    SHOAL_TRY(drivers_->remove(name, plugin, request.force()));
+    SHOAL_TRY(drivers_->remove(name, plugin, request.force(), check_global));
     return response;
   }
   const std::lock_guard lock(volumes_turn_);

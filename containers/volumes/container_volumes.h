@@ -8,6 +8,7 @@
 // is taken after a container's turn, and before volumes_turn_ and the table's lock.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <mutex>
@@ -37,7 +38,9 @@ class ContainerVolumes {
 
   Result<containers::CreateVolumeResponse> create(const containers::CreateVolumeRequest& request);
   Result<containers::ListVolumesResponse> list(const containers::ListVolumesRequest& request);
-  Result<containers::RemoveVolumeResponse> remove(const containers::RemoveVolumeRequest& request);
+  // `check_global` may refuse the removal of a plugin's volume that all hosts share.
+  Result<containers::RemoveVolumeResponse> remove(const containers::RemoveVolumeRequest& request,
+                                                  const std::function<Status()>& check_global = {});
 
   // The steps of a container's creation, in this order.
   Status inherit_volumes(containers::ContainerSpec& spec);
@@ -76,7 +79,8 @@ class ContainerVolumes {
   std::vector<std::string> users_of(const std::string& volume, const BoundVolumes& bound);
   Result<containers::Volume> make(const std::string& name, const std::string& plugin,
                                   const std::map<std::string, std::string>& labels,
-                                  const VolumeOptions& options, bool disposable);
+                                  const VolumeOptions& options, bool disposable,
+                                  bool replaces_lost);
   Status fill(const containers::Mount& mount, const std::vector<containerd::Mount>& rootfs);
   Result<std::string> mount_volume(const std::string& user, const containers::Mount& mount);
   void release_local(const ContainerPtr& of);

@@ -5,6 +5,7 @@
 
 #include "base/runtime/events.h"
 #include "base/runtime/log.h"
+#include "base/types/format.h"
 #include "containers/volumes/volume_record.h"
 
 namespace shoal::worker {
@@ -36,6 +37,12 @@ Result<std::optional<containers::Volume>> search_plugins(VolumePlugins& plugins,
   });
 }
 
+template <typename LabelMap>
+bool allows_recreation(const LabelMap& labels) {
+  const auto found = labels.find(std::string(kRecreateLabel));
+  return found != labels.end() && found->second == "true";
+}
+
 Error missing_in_plugin(const std::string& name, const std::string& plugin) {
   return not_found("no such volume: " + name + ": plugin " + plugin + " does not have it");
 }
@@ -60,12 +67,19 @@ Result<std::string> VolumeDrivers::choose_plugin(const std::string& name,
 
 Result<containers::Volume> VolumeDrivers::make(const std::string& name, const std::string& plugin,
                                                const std::map<std::string, std::string>& labels,
-                                               const VolumeOptions& options) {
+                                               const VolumeOptions& options, bool replaces_lost) {
   const Result<containers::Volume> old = records_.find(name);
   if (old) SHOAL_TRY(check_same_driver(*old, plugin));
   containers::Volume volume;
   if (auto found = SHOAL_TRY(plugins_.get(plugin, name))) {
     volume = std::move(*found);
+  } else if (old && !replaces_lost && !allows_recreation(labels) &&
+             !allows_recreation(old->labels())) {
+    return conflict(
+        format("plugin {} no longer has volume {}, which this host has used: restore it in the "
+               "plugin's storage, or create it again without its data by running `shoal volume "
+               "create {}` on this host",
+               plugin, name, name));
   } else {
     const VolumeOptions recorded =
         old ? VolumeOptions(old->options().begin(), old->options().end()) : VolumeOptions();
@@ -78,7 +92,8 @@ Result<containers::Volume> VolumeDrivers::make(const std::string& name, const st
   return with_record(volume, SHOAL_TRY(records_.make(name, labels, options, false, plugin)));
 }
 
-Status VolumeDrivers::remove(const std::string& name, const std::string& plugin, bool force) {
+Status VolumeDrivers::remove(const std::string& name, const std::string& plugin, bool force,
+                             const std::function<Status()>& check_global) {
   const bool has_record = records_.find(name).ok();
   if (force && has_record && !plugins_.is_installed(plugin)) {
     log::warn("volumes", "forgot a volume whose plugin is not installed name={} plugin={}", name,
@@ -89,6 +104,7 @@ Status VolumeDrivers::remove(const std::string& name, const std::string& plugin,
   const auto remove_data = [&]() -> Result<bool> {
     SHOAL_TRY(mounts_.flush(name));
     if (!SHOAL_TRY(plugins_.get(plugin, name))) return false;
+    if (check_global && plugins_.is_global(plugin)) SHOAL_TRY(check_global());
     SHOAL_TRY(plugins_.remove(plugin, name));
     return true;
   };

@@ -8,6 +8,7 @@
 // Thread rule: any thread. The calls block. The caller serializes make() and remove() of one name.
 #pragma once
 
+#include <functional>
 #include <map>
 #include <memory>
 #include <stop_token>
@@ -20,6 +21,8 @@
 namespace shoal::worker {
 
 inline constexpr char kPluginMountsDirectory[] = "/plugin-mounts";
+// "true" suits a plugin that forgets its volumes when it restarts, and keeps their data.
+inline constexpr char kRecreateLabel[] = "shoal.recreate";
 
 class VolumeDrivers {
  public:
@@ -34,13 +37,15 @@ class VolumeDrivers {
   // Returns the plugin that has or will have the volume, or "" for the local driver. An empty
   // `driver` accepts any driver, and an empty `name` stands for a new anonymous volume.
   Result<std::string> choose_plugin(const std::string& name, const std::string& driver);
-  // Has the plugin create the volume, unless it has it, and writes the record.
+  // Has the plugin create the volume, unless it has it, and writes the record. A volume that the
+  // plugin has lost is created again only if `replaces_lost`, or if it has kRecreateLabel.
   Result<containers::Volume> make(const std::string& name, const std::string& plugin,
                                   const std::map<std::string, std::string>& labels,
-                                  const VolumeOptions& options);
+                                  const VolumeOptions& options, bool replaces_lost);
   // Has the plugin delete the volume's data. With `force`, the record of a plugin that is not
-  // installed is dropped.
-  Status remove(const std::string& name, const std::string& plugin, bool force);
+  // installed is dropped. `check_global` may refuse the removal of a volume that all hosts share.
+  Status remove(const std::string& name, const std::string& plugin, bool force,
+                const std::function<Status()>& check_global = {});
 
   // These calls return the volumes of all drivers.
   Result<containers::Volume> inspect(const std::string& name);

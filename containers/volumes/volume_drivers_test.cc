@@ -242,6 +242,33 @@ TEST_F(VolumeDriversTest, AVolumeInUseIsNotRemoved) {
   EXPECT_THAT(take_calls(), IsEmpty());
 }
 
+TEST_F(VolumeDriversTest, TheClusterMayRefuseTheRemovalOfAGlobalVolume) {
+  store("shared");
+  containers::RemoveVolumeRequest request;
+  request.set_name("shared");
+  request.set_with_plugins(true);
+  request.set_force(true);
+  const auto refuse = [] { return Status(conflict("in use")); };
+  EXPECT_EQ(volumes_.remove(request, refuse).error().code, ErrorClass::kConflict);
+  EXPECT_THAT(take_calls(), IsEmpty());
+  script("Capabilities", shoal::fakes::http_success(R"({"Capabilities": {"Scope": "local"}})"));
+  EXPECT_TRUE(volumes_.remove(request, refuse).ok());
+}
+
+TEST_F(VolumeDriversTest, AContainerDoesNotReplaceALostVolume) {
+  containers::ContainerSpec spec = container_with("data")->spec();
+  const auto lose = [this] { ASSERT_TRUE(plugins_.remove("store", "data").ok()); };
+  lose();
+  EXPECT_THAT(volumes_.make_volumes(spec, {}).error().message, HasSubstr("no longer has volume"));
+  EXPECT_THAT(take_calls(), ElementsAre("Remove data"));
+  ASSERT_TRUE(create("data", "").ok());
+  EXPECT_TRUE(volumes_.make_volumes(spec, {}).ok());
+  lose();
+  (*spec.mutable_mounts(0)->mutable_volume_labels())["shoal.recreate"] = "true";
+  EXPECT_TRUE(volumes_.make_volumes(spec, {}).ok());
+  EXPECT_THAT(take_calls(), ElementsAre("Create data", "Remove data", "Create data"));
+}
+
 TEST_F(VolumeDriversTest, ADeadPluginKeepsItsNames) {
   ASSERT_TRUE(create("data", "store").ok());
   plugin_.reset();

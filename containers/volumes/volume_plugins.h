@@ -47,6 +47,7 @@ class VolumePlugins {
   Result<std::optional<containers::Volume>> get(const std::string& plugin, const std::string& name);
   // Adds the scope to a result of get(), and the path if it has none. Both calls are optional.
   void describe(containers::Volume& volume);
+  bool is_global(const std::string& plugin);
   Status create(const std::string& plugin, const std::string& name, const VolumeOptions& options);
   Status remove(const std::string& plugin, const std::string& name);
   // Returns the volume's directory.
@@ -69,7 +70,6 @@ class VolumePlugins {
   Lookup await(const std::string& plugin, const std::string& name, bool was_there);
   Lookup confirm(const std::string& plugin, const std::string& name, Lookup found);
   VolumeList list(const std::string& plugin);
-  bool is_global(const std::string& plugin);
 
   const VolumePluginSettings settings_;
   const std::stop_token stopping_;

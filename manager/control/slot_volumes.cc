@@ -106,6 +106,19 @@ std::string last_container_here(const Store& store, const Task& task) {
   return last != nullptr && last->node_id == task.node_id ? last->status.container : "";
 }
 
+bool spec_mounts_volume(const Store& store, const Service& service,
+                        const ContainerSummary& container, const std::string& volume) {
+  const auto matches = [&](const std::string& name) {
+    if (container.expand_volume == nullptr || !name.contains("{{")) return name == volume;
+    return std::ranges::any_of(store.tasks_of(service.id), [&](const Task* task) {
+      const Node* node = store.node(task->node_id);
+      return node != nullptr && container.expand_volume(name, service, task->slot, *node) == volume;
+    });
+  };
+  return std::ranges::any_of(container.local_volumes, matches) ||
+         std::ranges::any_of(container.other_volumes, matches);
+}
+
 }  // namespace
 
 Status declare_data_nodes(const Store& store, const SummarizeContainer& summarize, Command& command,
@@ -152,6 +165,26 @@ std::map<std::string, std::string> needed_volumes(const Store& store, const Node
     }
   }
   return out;
+}
+
+const Service* service_mounting(const Store& store, const std::string& volume,
+                                const SummarizeContainer& summarize) {
+  for (const Service* service : store.services()) {
+    if (spec_mounts_volume(store, *service, summarize(service->spec.task), volume)) return service;
+    for (const auto& former : service->former) {
+      const bool runs = std::ranges::any_of(store.tasks_of(service->id), [&](const Task* task) {
+        return task->revision == former.first && !task->is_over();
+      });
+      if (runs && spec_mounts_volume(store, *service, summarize(former.second), volume)) {
+        return service;
+      }
+    }
+    // A sole replica's anonymous volume belongs to its slot.
+    for (const auto& entry : recorded_anonymous_volumes(store, *service, 1)) {
+      if (entry.second == volume) return service;
+    }
+  }
+  return nullptr;
 }
 
 std::vector<const SlotRecord*> project_records(const Store& store, const std::string& project) {

@@ -23,6 +23,10 @@ Status declare_data_nodes(const Store& store, const SummarizeContainer& summariz
 std::map<std::string, std::string> needed_volumes(const Store& store, const Node& node,
                                                   const SummarizeContainer& summarize);
 
+// Returns a service that mounts the volume on any node, or null.
+const Service* service_mounting(const Store& store, const std::string& volume,
+                                const SummarizeContainer& summarize);
+
 // Returns the node on which a slot last used each of these volumes. Released homes do not count.
 std::map<std::string, NodeId> locate_volumes(const Store& store,
                                              const std::set<std::string>& volumes);

@@ -45,6 +45,11 @@ void DispatcherServer::sync_volumes(const Unary& call, const dispatch::SyncVolum
   const Store& store = replica_.store();
   const Node* node = store.node(call.caller.node);
   if (node == nullptr) return end(not_found("no such node: " + call.caller.node.str()));
+  if (const std::string& volume = request.global_volume(); !volume.empty()) {
+    const Service* user = control::service_mounting(store, volume, summarize_container);
+    if (user != nullptr) (*response->mutable_needed())[volume] = user->spec.name;
+    return end(ok_status());
+  }
   if (!request.removed().empty()) {
     RecordSlots op = control::forget_volumes(store, node->id,
                                              {request.removed().begin(), request.removed().end()});

@@ -181,6 +181,14 @@ TEST_F(SlotRecordsTest, ARemovedNodeIsAwaitedUntilItIsReleased) {
   EXPECT_THAT(codes(), IsEmpty());
 }
 
+TEST_F(SlotRecordsTest, AVolumeIsMountedUntilItsServiceIsRemoved) {
+  start(true);
+  EXPECT_EQ(control::service_mounting(store_, "data", summarize), store_.service(id()));
+  EXPECT_EQ(control::service_mounting(store_, "other", summarize), nullptr);
+  remove();
+  EXPECT_EQ(control::service_mounting(store_, "data", summarize), nullptr);
+}
+
 TEST_F(SlotRecordsTest, OnlyTheRemovalOfItsOwnVolumeEndsAHome) {
   start(true);
   remove_volume("h3");  // This report is late: the task runs.

@@ -225,7 +225,10 @@ manager::ContainerSummary summarize_container(const manager::TaskSpec& task) {
   out.network_mode = spec.network_mode();
   out.ignored = settings::ignored_settings(spec, true);
   for (const containers::Mount& mount : spec.mounts()) {
-    if (is_lasting_local_volume(mount)) out.local_volumes.insert(mount.source());
+    if (mount.type() == "volume" && !mount.source().empty()) {
+      (is_lasting_local_volume(mount) ? out.local_volumes : out.other_volumes)
+          .insert(mount.source());
+    }
     if (mount.type() == "bind") out.has_bind_mounts = true;
     const std::string path = bound_host_path(mount);
     const bool is_data = manager::is_service_data(path) && !differs_for_each_task(path);

@@ -28,6 +28,13 @@ ServiceVolumes::~ServiceVolumes() { timer_->cancel(); }
 
 void ServiceVolumes::find_needed(const std::function<void(const Answer&)>& done) { call({}, done); }
 
+void ServiceVolumes::find_global_user(const std::string& name,
+                                      const std::function<void(const Answer&)>& done) {
+  dispatch::SyncVolumesRequest request;
+  request.set_global_volume(name);
+  call(std::move(request), done);
+}
+
 void ServiceVolumes::report_removal(const std::string& name, const std::function<void()>& done) {
   if (unreported_.size() < kMaxUnreported) unreported_.insert(name);
   save();

@@ -29,6 +29,8 @@ class ServiceVolumes : public std::enable_shared_from_this<ServiceVolumes> {
   ~ServiceVolumes();
 
   void find_needed(const std::function<void(const Answer&)>& done);
+  // The answer lists `name` if a service mounts that volume on any node.
+  void find_global_user(const std::string& name, const std::function<void(const Answer&)>& done);
   // Calls `done` when the leader has confirmed the removal, or the first attempt has failed.
   void report_removal(const std::string& name, const std::function<void()>& done);
 

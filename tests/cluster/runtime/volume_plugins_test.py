@@ -111,6 +111,18 @@ class VolumePlugins(DockerTest):
         wait_until(lambda: not self.shoal("ps", "-a", "-q"), "the task is removed")
         self.assertEqual((self.mounts(), self.calls("Create"), self.calls("Remove")), ([], [], []))
 
+    def test_a_volume_is_neither_taken_from_a_service_nor_replaced_unasked(self):
+        self.shoal("volume", "create", "-d", "store", "data")
+        self.shoal("service", "create", "-d", "--name", "db", "--no-resolve-image",
+                   "--constraint", "node.hostname==elsewhere", *DATA, *SLEEP)
+        self.assertIn('in use by service "db"', self.refusal("volume", "rm", "--force", "data"))
+        self.shoal("service", "rm", "db")
+        (self.store / "stored/data").rmdir()
+        remedy = self.refusal("create", *DATA, *SLEEP).split("`")[1].split()
+        self.assertEqual((len(self.calls("Create")), self.calls("Remove")), (1, []))
+        self.lab.on("h1", *remedy)
+        self.shoal("create", *DATA, *SLEEP)
+
     def test_a_subpath_is_checked_at_every_start(self):
         data = Path(self.api("POST", "/volumes/create", {"Name": "mine"})["Mountpoint"])
         self.shoal("create", "--name", "part", *OFFLINE, "--mount",
