@@ -236,11 +236,8 @@ Status disable_health(const FlagValue& value) {
 }
 
 Status use_log_driver(const std::string& name, const Setting& row, bool is_service,
-                      containers::ContainerSpec& spec, Warnings& warnings) {
+                      containers::ContainerSpec& spec) {
   SHOAL_TRY(check_log_driver(name));
-  if (is_ignored_log_driver(name)) {
-    warnings.push_back("log driver " + name + " is not supported: the log stays on the host");
-  }
   spec.set_log_driver(name);
   // `shoal inspect` shows this entry, and "local" for the records that lack it.
   if (!is_service && !name.empty()) (*spec.mutable_sent_json())[row.json] = Value(name).json();
@@ -249,8 +246,8 @@ Status use_log_driver(const std::string& name, const Setting& row, bool is_servi
 
 Status read_log_driver(const Reading& reading) {
   const bool is_service = reading.form == Form::kService;
-  Status used = use_log_driver(reading.in.string(), reading.setting, is_service,
-                               spec_of(reading.message), reading.warnings);
+  Status used =
+      use_log_driver(reading.in.string(), reading.setting, is_service, spec_of(reading.message));
   if (used || !is_service) return used;
   reading.in.reject(
       "log driver plugins are not supported: use json-file, local, journald, syslog, gelf, fluentd "
@@ -267,8 +264,7 @@ Status set_log_driver(const FlagValue& value) {
     spec.clear_log_max_files();
     spec.clear_log_tag();
   }
-  return use_log_driver(value.text, value.setting, value.all.scope != FlagScope::kRun, spec,
-                        value.warnings);
+  return use_log_driver(value.text, value.setting, value.all.scope != FlagScope::kRun, spec);
 }
 
 // A service has no text of the options with a field, because an older `shoal service update` would

@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <vector>
 
+#include "base/types/format.h"
 #include "model/port.h"
 #include "model/quote.h"
 #include "model/spec/log_config.h"
@@ -77,6 +78,12 @@ Status check_container_limits(const containers::ContainerSpec& spec) {
   for (const auto& [key, value] : spec.log_options()) {
     SHOAL_TRY(check_limit("bytes in the log option " + quote_input(key), value.size(),
                           kMaxLogOptionBytes));
+  }
+  if (is_ignored_log_driver(spec.log_driver())) {
+    return invalid_argument(
+        format("log driver {} is not supported: use json-file, local, journald, syslog, gelf, "
+               "fluentd or none",
+               spec.log_driver()));
   }
   SHOAL_TRY(check_new_log_options(log_options_of(spec)));
   for (const containers::Attachment& attachment : spec.networks()) {

@@ -14,7 +14,7 @@ using LogOptions = std::map<std::string, std::string>;
 
 // The drivers that send the lines to a collector: fluentd, gelf, journald and syslog.
 bool is_collector_driver(std::string_view name);
-// The drivers of Docker that Shoal accepts, as 0.2.0 did, although the log stays on the host.
+// The drivers of Docker that only a stored spec may have. The log then stays on the host.
 bool is_ignored_log_driver(std::string_view name);
 // Returns kInvalidArgument if Docker has no such driver without plugins. An empty name is valid.
 Status check_log_driver(const std::string& name);

@@ -49,7 +49,6 @@ TEST(CreateInput, IgnoredTuningGivesWarnings) {
          "LogConfig": {"Type": "awslogs", "Config": {"awslogs-group": "g", "tag": "x"}})");
   EXPECT_THAT(input->warnings, testing::UnorderedElementsAre(HasSubstr("MemorySwappiness"),
                                                              HasSubstr("ports are discarded"),
-                                                             HasSubstr("awslogs is not"),
                                                              HasSubstr("HostConfig.BlkioWeight")));
   EXPECT_EQ(input->spec.log_tag(), "x");
 }

@@ -190,7 +190,7 @@ std::vector<ContainerSample> container_samples() {
       {.row = "HostConfig.LogConfig.Config", .json = R"({"compress":"true"})",
        .flag_text = "compress=true", .body = "{}"},
       {.row = "HostConfig.LogConfig.Type", .json = R"("awslogs")", .flag_text = "awslogs",
-       .outcome = kWarned, .body = "{}"},
+       .body = "{}"},
       {.row = "HostConfig.LogConfig.Config", .json = R"({"syslog-address":"udp://log"})",
        .flag_text = "syslog-address=udp://log",
        .body = R"({"HostConfig":{"LogConfig":{"Type":"syslog"}}})", .flags = "--log-driver syslog"},

@@ -19,7 +19,6 @@
 #include "model/generic_resources.h"
 #include "model/settings/generic_resource_codec.h"
 #include "model/settings/ignored_settings.h"
-#include "model/settings/invalid_log_settings.h"
 #include "model/settings/service_table.h"
 #include "model/settings/spec_schema.h"
 #include "model/spec/task_spec.h"
@@ -131,15 +130,18 @@ TEST(ReleasedServices, TheSameBodyIsStoredAsTheSameBytes) {
   }
 }
 
-// Stores a body as POST /services/create does, and expects the managers to accept the result.
+// Stores a body as POST /services/create did in 0.6.0, and expects the managers to accept the
+// result.
 manager::ServiceSpec accepted_spec(const Value& body, Warnings& warnings) {
   services::DockerForm form;
   const Value sent = received_spec(body, form);
   TranslatedSpec translated = translate_spec(sent);
   EXPECT_TRUE(translated.status.ok());
   warnings = translated.warnings;
-  ignore_invalid_log_settings(translated.container, warnings);
-  EXPECT_TRUE(has_valid_log_settings(translated.container));
+  if (!has_valid_log_settings(translated.container)) {
+    translated.container.clear_log_driver();
+    translated.container.clear_log_options();
+  }
   services::ServiceSpec spec = api::docker::spec_to_create(translated);
   EXPECT_TRUE(cli::remember_spec(sent, form, spec));
   EXPECT_EQ(cli::restore_spec(spec).json(), sent.json());
@@ -180,7 +182,7 @@ TEST(ReleasedServices, GenericResourcesThatCannotBeReservedAreAcceptedAndReporte
   }
 }
 
-TEST(ReleasedServices, InvalidLogOptionsAreAcceptedAndReported) {
+TEST(ReleasedServices, StoredInvalidLogOptionsAreReported) {
   for (const char* driver :
        {R"({"Name":"syslog","Options":{"a":"b"}})", R"({"Name":"gelf"})",
         R"({"Options":{"a":"b"}})", R"({"Name":"local","Options":{"mode":"other"}})",
@@ -189,7 +191,6 @@ TEST(ReleasedServices, InvalidLogOptionsAreAcceptedAndReported) {
     Warnings warnings;
     const manager::ServiceSpec spec =
         accepted_spec(body_with("TaskTemplate.LogDriver", driver), warnings);
-    EXPECT_THAT(warnings, testing::ElementsAre(testing::HasSubstr("LogDriver is ignored")));
     EXPECT_NE(unapplied_log_setting(spec), "");
   }
 }

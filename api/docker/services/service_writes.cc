@@ -9,7 +9,6 @@
 #include "api/view/spec_form.h"
 #include "base/types/error_reason.h"
 #include "model/settings/extensions.h"
-#include "model/settings/invalid_log_settings.h"
 #include "model/settings/spec_schema.h"
 #include "proto/images.pb.h"
 
@@ -158,7 +157,6 @@ Status create_service(Exchange& exchange) {
   // Otherwise a node that is not a manager would report the networks as missing.
   SHOAL_TRY(require_manager(exchange));
   SentSpec sent = SHOAL_TRY(read_sent_spec(exchange, nullptr));
-  settings::ignore_invalid_log_settings(sent.translated.container, sent.warnings);
   control::CreateServiceRequest request;
   *request.mutable_spec() = spec_to_create(std::move(sent.translated));
   SHOAL_TRY(complete_request(exchange, sent, request));

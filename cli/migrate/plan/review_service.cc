@@ -10,6 +10,7 @@
 #include "model/rules/service_rules.h"
 #include "model/settings/service_spec.h"
 #include "model/settings/spec_schema.h"
+#include "model/spec/limits.h"
 #include "model/spec/task_spec.h"
 #include "model/wire/service_wire.h"
 
@@ -35,6 +36,7 @@ Status check_as_shoal_would(const Value& json, const Situation& situation,
   translated.spec.mutable_task()->set_container(translated.container.SerializeAsString());
   const manager::ServiceSpec spec = SHOAL_TRY(manager::wire::from_wire(translated.spec));
   SHOAL_TRY(manager::check_service_spec(spec));
+  SHOAL_TRY(check_service_limits(spec));
   return check_tasks_can_run(spec);
 }
 

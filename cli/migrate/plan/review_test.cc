@@ -37,6 +37,8 @@ TEST_F(MigrationReview, WhatTheManagersWouldRefuseIsRefusedBeforehand) {
       "Source":"/var/lib/docker/volumes/d/_data"}])"}}));
   add_network("weave", R"({"Driver":"weaveworks/net-plugin:2"})");
   EXPECT_THAT(verdict("logs"), has_result("cannot move", "log driver plugins"));
+  add_service(service_document("cloud", "", {{"TaskTemplate.LogDriver", R"({"Name":"splunk"})"}}));
+  EXPECT_THAT(verdict("cloud"), has_result("cannot move", "splunk is not supported"));
   EXPECT_THAT(verdict("ids"), has_result("cannot move", "contains an ID"));
   EXPECT_THAT(verdict("inside"), has_result("cannot move", "would go with Docker"));
   EXPECT_THAT(verdict("weave"), has_result("stays", "driver"));

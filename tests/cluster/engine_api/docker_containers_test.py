@@ -142,12 +142,13 @@ class Containers(DockerTest):
 
     def test_settings_without_effect_read_back_at_both_doors(self):
         host = {"NetworkMode": "host", "Init": False, "BlkioWeight": 300,
-                "PortBindings": {"80/tcp": [{"HostIp": "", "HostPort": "8096"}]},
-                "LogConfig": {"Type": "awslogs", "Config": {"awslogs-group": "shop"}}}
+                "PortBindings": {"80/tcp": [{"HostIp": "", "HostPort": "8096"}]}}
+        self.assert_fails(400, "log driver awslogs is not supported", "POST", "/containers/create",
+                          {"Image": "busybox", "HostConfig": {"LogConfig": {"Type": "awslogs"}}})
         created = self.api("POST", "/containers/create",
                            {"Image": "busybox", "Cmd": ["echo", "kept"], "HostConfig": host})
         self.addCleanup(self.api.request, "DELETE", f"/containers/{created['Id']}", force=1)
-        self.assertEqual(len(created["Warnings"]), 3, created["Warnings"])
+        self.assertEqual(len(created["Warnings"]), 2, created["Warnings"])
         self.assertEqual(self.docker("start", "--attach", created["Id"]).stdout, "kept\n")
         self.assertEqual(self.docker("logs", created["Id"]).stdout, "kept\n")
         for document in (self.api("GET", f"/containers/{created['Id']}/json"),

@@ -123,7 +123,7 @@ class OneNode(TaskFeatures, DockerTest):
         self.assertEqual(self.inside(self.new_task("later"), "echo $DOCKER_RESOURCE_SSD"), "3\n")
         self.assertEqual(self.api("GET", "/info")["Labels"], ["disk=ssd", "zone=b"])
 
-    def test_a_named_resource_and_an_invalid_log_option_only_raise_warnings(self):
+    def test_a_named_resource_raises_a_warning_and_a_wrong_log_driver_is_refused(self):
         def ignored():
             return [each for each in self.lab.json("h1", "status", "--json")["Health"]
                     if each["Code"] == "setting-ignored" and '"named"' in each["Cause"]]
@@ -131,21 +131,25 @@ class OneNode(TaskFeatures, DockerTest):
         resources = {"Reservations": {"GenericResources": [
             {"DiscreteResourceSpec": {"Kind": "fpga", "Value": 1}},
             {"NamedResourceSpec": {"Kind": "disk", "Value": "a"}}]}}
-        created = self.api("POST", "/services/create", {"Name": "named", "TaskTemplate": {
-            "ContainerSpec": {"Image": "busybox", "Args": ["sleep", "600"], "StopSignal": "KILL"},
-            "Resources": resources, "LogDriver": {"Name": "local", "Options": {"a": "b"}}}})
+        task = {"ContainerSpec": {"Image": "busybox", "Args": ["sleep", "600"],
+                                  "StopSignal": "KILL"}, "Resources": resources}
+        for driver, reason in (({"Name": "local", "Options": {"a": "b"}}, b"unknown log opt"),
+                               ({"Name": "splunk"}, b"splunk is not supported")):
+            refusal = self.api.request("POST", "/services/create", {
+                "Name": "named", "TaskTemplate": {**task, "LogDriver": driver}})
+            self.assertEqual(refusal.status, 400)
+            self.assertIn(reason, refusal.body)
+        created = self.api("POST", "/services/create", {"Name": "named", "TaskTemplate": task})
         self.addCleanup(self.shoal, "service", "rm", "named")
-        self.assertEqual(len(created["Warnings"]), 2)
+        self.assertEqual(len(created["Warnings"]), 1)
         first = self.new_task("named")
-        wait_until(lambda: len(ignored()) == 2, "both settings are reported")
+        wait_until(lambda: len(ignored()) == 1, "the setting is reported")
         stored = self.api("GET", "/services/named")
-        task = stored["Spec"]["TaskTemplate"]
-        self.assertEqual(task["Resources"], resources)
+        self.assertEqual(stored["Spec"]["TaskTemplate"]["Resources"], resources)
 
-        task["LogDriver"]["Options"] = {}
+        stored["Spec"]["TaskTemplate"]["ContainerSpec"]["Env"] = ["CHANGED=1"]
         self.api("POST", "/services/named/update", stored["Spec"],
                  version=stored["Version"]["Index"])
-        wait_until(lambda: len(ignored()) == 1, "the log's warning ends")
         second = self.new_task("named", first)
         self.lab.on("h1", *ignored()[0]["Remedy"].split("`")[1].split(), "--detach")
         wait_until(lambda: not ignored() and self.tasks("named", "pending", desired="ready"),
