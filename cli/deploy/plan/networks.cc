@@ -82,8 +82,8 @@ std::string unmet_setting(const Value& request, const Value& existing) {
   return "";
 }
 
-Status check_existing_network(Stack& stack, const Value& definition, const Value& request,
-                              const Value& existing) {
+Status check_existing_network(Stack& stack, const Facts& facts, const Value& definition,
+                              const Value& request, const Value& existing) {
   const std::string name = text_at(request, "Name");
   if (const std::string unmet = unmet_setting(request, existing); !unmet.empty()) {
     return conflict(
@@ -95,6 +95,15 @@ Status check_existing_network(Stack& stack, const Value& definition, const Value
   const std::string problem =
       format("{} exists, and is not encrypted; run `{}`", name, encryption_command(name));
   if (!at(definition, "driver_opts.encrypted").is_null()) return conflict(problem);
+  // Only a project that runs already may continue in cleartext without saying so.
+  const bool runs = std::ranges::any_of(facts.services, [&](const auto& each) {
+    return each.second.stack() == stack.name &&
+           find_item(items_at(each.second.spec(), kNetworksPath), "Target",
+                     text_at(existing, "Id")) != nullptr;
+  });
+  if (!runs) {
+    return conflict(problem + R"(, or accept cleartext with `driver_opts: {encrypted: "false"}`)");
+  }
   stack.warnings.insert("network " + problem);
   return ok_status();
 }
@@ -118,7 +127,7 @@ Status define_network(Draft& draft, const std::string& name, const Value& defini
   Value request = SHOAL_TRY(network_request(draft.stack, name, definition));
   network.definition = request;
   if (of_cluster != nullptr) {
-    return check_existing_network(draft.stack, definition, request, *of_cluster);
+    return check_existing_network(draft.stack, draft.facts, definition, request, *of_cluster);
   }
   network.request = std::move(request);
   if (of_host == nullptr) return ok_status();

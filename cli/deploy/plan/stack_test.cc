@@ -275,6 +275,11 @@ TEST(ComposeTranslation, LeavesObjectsOfOthersAlone) {
               Contains(HasSubstr("another value for internal")));
 
   facts.networks = {json_of(R"({"Name": "shop_default", "Scope": "swarm"})")};
+  EXPECT_THAT(translate(project, facts).refusals,
+              Contains(HasSubstr("run `shoal network update --opt encrypted shop_default`")));
+  put(facts.networks[0], "Id", "n1");
+  facts.services["shop_db"].document = json_of(R"({"Spec": {"Labels":
+      {"com.docker.stack.namespace": "shop"}, "TaskTemplate": {"Networks": [{"Target": "n1"}]}}})");
   EXPECT_THAT(translate(project, facts).warnings,
               Contains(HasSubstr("run `shoal network update --opt encrypted shop_default`")));
 }
