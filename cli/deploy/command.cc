@@ -45,6 +45,9 @@ class Deployment {
     plan = SHOAL_TRY(checked_plan());
     print_text(plan_text(plan, false));
     if (!command_.yes) SHOAL_TRY(confirm_plan("deployment", plan));
+    for (const DockerRestarts& each : plan.docker_restarts) {
+      SHOAL_TRY(takeover_.keep_stopped(project_.name, each));
+    }
     for (const VolumeCopy& copy : plan.copies) {
       print_text(format("Copying volume {}\n", copy.volume.name));
       SHOAL_TRY(takeover_.copy(copy));

@@ -7,6 +7,7 @@
 #include <filesystem>
 
 #include "base/types/format.h"
+#include "base/types/strings.h"
 #include "cli/deploy/plan/docker_copies.h"
 #include "model/spec/mount_rules.h"
 
@@ -46,6 +47,16 @@ void Takeover::examine(Plan& plan, const ProjectDirectory& directory) {
   for (const auto& [node, question] : review_docker_data(plan, facts_)) {
     plan_docker_copies(plan, facts_, node, question, ask(node, "examine-project", question));
   }
+}
+
+Status Takeover::keep_stopped(const std::string& project, const DockerRestarts& planned) {
+  const Result<Value> done =
+      ask(planned.node, "keep-stopped", Value::object({{"Project", project}}));
+  if (done) return ok_status();
+  return Error{done.error().code,
+               format("cannot keep Docker from starting the old containers at boot on {}; run "
+                      "`docker update --restart=unless-stopped {}` there, and deploy again",
+                      done.error().message, join(planned.names, " "))};
 }
 
 Status Takeover::copy(const VolumeCopy& planned) {

@@ -18,6 +18,7 @@ class Takeover {
 
   // Adds copies, risks, warnings and refusals to the plan, and changes nothing.
   void examine(Plan& plan, const ProjectDirectory& directory);
+  Status keep_stopped(const std::string& project, const DockerRestarts& planned);
   // The node completes the copy even if this process is killed.
   Status copy(const VolumeCopy& planned);
 

@@ -183,16 +183,6 @@ void compare_with_docker(Stack& stack, const migrate::Host& host, const std::str
   }
 }
 
-void warn_of_restarts(Stack& stack, const migrate::Host& host) {
-  std::string names;
-  for (const std::string& name : texts_at(host.facts, "StartedAtBoot")) names += " " + name;
-  if (names.empty()) return;
-  stack.warnings.insert(
-      format("Docker will start the project's old containers when {} boots; run `docker update "
-             "--restart=no{}` there",
-             host.name, names));
-}
-
 }  // namespace
 
 std::map<std::string, Value> review_docker_data(Plan& plan, const Facts& facts) {
@@ -237,7 +227,8 @@ void plan_docker_copies(Plan& plan, const Facts& facts, const std::string& node,
   for (const std::string& lack : migrate::check_space({}, copied, false)) {
     stack.refusals.insert(lack + " Make room for the copy from Docker.");
   }
-  warn_of_restarts(stack, host);
+  const std::vector<std::string> restarted = texts_at(host.facts, "StartedAtBoot");
+  if (!restarted.empty()) plan.docker_restarts.push_back({node, host.name, restarted});
 }
 
 }  // namespace shoal::cli::deploy

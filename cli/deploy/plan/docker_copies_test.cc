@@ -39,7 +39,7 @@ TEST_F(ComposeFromDocker, TheServiceStartsWhereItsVolumeIsCopied) {
   put(*answer_, "StartedAtBoot", json_of(R"(["app-db-1", "web"])"));
   EXPECT_THAT(planned(), HasSubstr("copy     volume app_data from Docker on h2 (42MB)"));
   EXPECT_THAT(planned(), HasSubstr("stays on h2"));
-  EXPECT_THAT(planned(), HasSubstr("`docker update --restart=no app-db-1 web`"));
+  EXPECT_THAT(planned(), ContainsRegex("app-db-1.*web on h2 to `restart: unless-stopped`"));
   set("volumes.data", R"({"name": "app_data", "external": true})");
   EXPECT_THAT(planned(), HasSubstr("copy     volume app_data"));
 }

@@ -341,6 +341,11 @@ std::string plan_text(const Plan& plan, bool all_decisions) {
   for (const auto& [name, pending] : plan.images) {
     add_line(text, pending == "built" ? "build" : "pull", "image " + name);
   }
+  for (const DockerRestarts& each : plan.docker_restarts) {
+    add_line(
+        text, "update",
+        format("Docker's {} on {} to `restart: unless-stopped`", listed(each.names), each.host));
+  }
   for (const VolumeCopy& copy : plan.copies) {
     add_line(text, "copy",
              format("volume {} from Docker on {} ({})", copy.volume.name, copy.host,

@@ -48,6 +48,13 @@ struct VolumeCopy {
   Value labels;
 };
 
+// The project's containers that one dockerd would start again at boot, on their old data.
+struct DockerRestarts {
+  std::string node;
+  std::string host;
+  std::vector<std::string> names;
+};
+
 // A danger to data, which the user must confirm.
 struct DataRisk {
   std::string cause;
@@ -66,6 +73,7 @@ struct Plan {
   // Each entry names a service, and the policy that it would lose.
   std::vector<std::string> lost_policies;
   std::vector<VolumeCopy> copies;
+  std::vector<DockerRestarts> docker_restarts{};
   std::vector<DataRisk> risks;
 };
 

@@ -66,6 +66,16 @@ Result<Value> containers_started_at_boot(Engine& docker, const std::string& proj
   return names;
 }
 
+Status keep_stopped_at_boot(Engine& docker, const std::string& project) {
+  const Value names = SHOAL_TRY(containers_started_at_boot(docker, project));
+  Value update;
+  put(update, "RestartPolicy.Name", "unless-stopped");
+  for (const std::string& name : texts_at(names, "")) {
+    SHOAL_TRY(docker.post(format("/containers/{}/update", url_text(name)), update));
+  }
+  return ok_status();
+}
+
 Value volumes_on_disk(const std::string& daemon_json) {
   const Result<std::string> text = read_file(daemon_json);
   const Result<Value> settings = parse_document(text ? *text : "{}");

@@ -10,6 +10,9 @@ namespace shoal::cli::migrate {
 // Returns the names of the project's containers that dockerd starts at boot even after a stop.
 Result<Value> containers_started_at_boot(Engine& docker, const std::string& project);
 
+// Gives them the policy `unless-stopped`, which still restarts them if the user returns to Docker.
+Status keep_stopped_at_boot(Engine& docker, const std::string& project);
+
 // Returns the directories of Docker's named volumes by name, without asking dockerd.
 Value volumes_on_disk(const std::string& daemon_json);
 

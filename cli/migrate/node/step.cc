@@ -50,6 +50,7 @@ class Step {
         {"return-volumes", &Step::give_back},
         {"examine-project", &Step::examine_project},
         {"find-writers", &Step::list_writers},
+        {"keep-stopped", &Step::keep_stopped},
         {"import-volume", &Step::import_volume}};
     const auto found = kSteps.find(text_at(input_, "Step"));
     if (found == kSteps.end()) return unimplemented("this node lacks a step: upgrade Shoal on it");
@@ -153,7 +154,7 @@ class Step {
     return ok_status();
   }
 
-  // The next three steps serve `shoal deploy`.
+  // The next four steps serve `shoal deploy`.
   Status examine_project() {
     Value::Array names;
     FreeSpace reclaimed;
@@ -181,6 +182,7 @@ class Step {
     put(output_, "Writers", std::move(writers));
     return ok_status();
   }
+  Status keep_stopped() { return keep_stopped_at_boot(docker_, text_at(input_, "Project")); }
   Status import_volume() {
     SHOAL_TRY(volumes_.lock());
     return volumes_.import_volume(text_at(input_, "Name"), text_at(input_, "Source"),

@@ -51,7 +51,7 @@ class FromDocker(OneDatabaseTest):
         self.docker("stop", *self.docker(*listing[1:], "-q").stdout.split())
         self.assertEqual(self.deploy("shop", MOUNTS, "--dry-run").count("from Docker on h2"), 2)
         self.assertEqual(self.volumes("shop"), [])
-        self.docker(*first_remedy(self.deploy("shop", MOUNTS))[1:])
+        self.assertIn("Docker's shop on h2 to `restart: unless", self.deploy("shop", MOUNTS))
         self.assertEqual(self.in_server("shop", f"{READ}; stat -c %u:%a /named; {WRITE}", "h2"),
                          ["1", "2", "70:700"])
         self.assertNotIn("Docker", self.deploy("shop", MOUNTS))
