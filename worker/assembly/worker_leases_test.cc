@@ -166,6 +166,15 @@ TEST_F(ContainerLeaseTest, ALaterLeaseSuspendsItUntilThatClaimDisappears) {
   EXPECT_EQ(host_.managers.detach_calls, 0);
 }
 
+TEST_F(ContainerLeaseTest, ALeaseOfATrialRestoreCountsOnlyOnceTheNodeFollowsIt) {
+  gossip_rival({1, 1});
+  EXPECT_EQ(report().state, State::kAttached);
+  EXPECT_EQ(host_.worker->snapshot().peers, 0U);
+  host_.generation = 1;
+  host_.connect();
+  EXPECT_EQ(host_.worker->snapshot().peers, 1U);
+}
+
 TEST_F(ContainerLeaseTest, ALeaseOfAnOlderReleaseLoses) {
   gossip_rival({});
   EXPECT_EQ(report().state, State::kAttached);
