@@ -484,7 +484,8 @@ Result<Bytes> read_nat_exemptions() {
     for (const Family family : {Family::kV4, Family::kV6}) {
       chains.append_range(SHOAL_TRY(foreign::legacy_nat_chains(family)));
     }
-    const Bytes batch = SHOAL_TRY(foreign::encode_nat_exemptions(chains));
+    const foreign::ChosenSources chosen = foreign::read_chosen_sources(socket);
+    const Bytes batch = SHOAL_TRY(foreign::encode_nat_exemptions(chains, chosen));
     return std::string(as_text(batch));
   };
   const std::string text = SHOAL_TRY(ask_child(work, kChildSeconds));

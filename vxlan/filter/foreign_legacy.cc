@@ -285,7 +285,7 @@ void put_address_match(uint32_t offset, ByteView address, ByteView mask, bool in
   put_comparison(address, inverted, out);
 }
 
-// Returns the nftables expressions for an entry that has a verdict, and nothing for any other.
+// Returns the nftables expressions for an entry that has a verdict or translates the source.
 template <typename V>
 Bytes expressions_of(ByteView rule, size_t next) {
   const auto entry = read_at<typename V::Entry>(rule);
@@ -295,7 +295,9 @@ Bytes expressions_of(ByteView rule, size_t next) {
   const int code = read_at<int>(rule, entry.target_offset + sizeof target);
   // Connection tracking has reassembled the packet, so a rule for fragments never matches.
   const bool for_fragments = V::kFamily == AF_INET && (header.flags & IPT_F_FRAG) != 0;
-  if (!target.text().empty() || std::cmp_equal(code, next)) return {};
+  const std::string action(target.text());
+  const bool translates = action == "MASQUERADE" || action == "SNAT" || action == "NETMAP";
+  if (!translates && (!action.empty() || std::cmp_equal(code, next))) return {};
   if (for_fragments && !inverted(IPT_INV_FRAG)) return {};
 
   NetfilterWriter out;
@@ -323,6 +325,10 @@ Bytes expressions_of(ByteView rule, size_t next) {
       out.put(NFTA_MATCH_INFO, rule.data() + at + sizeof match, match.size - sizeof match);
     });
     at += match.size;
+  }
+  if (translates) {
+    out.put_expression("target", [&] { out.put_string(NFTA_TARGET_NAME, action); });
+    return out.take();
   }
   int verdict = (header.flags & V::kGoto) != 0 ? NFT_GOTO : NFT_JUMP;
   if (code < 0) verdict = code == XT_RETURN ? NFT_RETURN : -code - 1;

@@ -20,6 +20,8 @@ namespace {
 
 // The kernel needs about a second to load this many rules and elements.
 constexpr size_t kMaxCopiedParts = 100'000;
+// The kernel allows a NAT chain no earlier priority.
+constexpr int32_t kFirstNat = -199;
 // The kernel allows no deeper jumps.
 constexpr int kMaxCopyDepth = 16;
 // The length of an attribute has 16 bits, and an element takes at most 300 bytes.
@@ -68,13 +70,29 @@ struct ListedNatRule {
           data.number(NFTA_LOOKUP_DREG) == NFT_REG_VERDICT) {
         verdict_map = data.text(NFTA_LOOKUP_SET);
       }
+      const std::string target = name == "target" ? data.text(NFTA_TARGET_NAME) : "";
+      masquerades = masquerades || name == "masq" || target == "MASQUERADE";
+      translates =
+          translates || masquerades || name == "nat" || target == "SNAT" || target == "NETMAP";
+      if (translates) return;
+      const uint32_t offset = data.number(NFTA_PAYLOAD_OFFSET);
+      names_source = names_source || (name == "payload" && (offset == 12 || offset == 8) &&
+                                      data.number(NFTA_PAYLOAD_BASE) == NFT_PAYLOAD_NETWORK_HEADER);
       if (is_nat_condition(name, data)) conditions.push_back(each);
     });
+    // The arguments of a translation are constants in registers, which nothing reads in the copy.
+    while (translates && !conditions.empty() &&
+           Nest(conditions.back()).text(NFTA_EXPR_NAME) == "immediate") {
+      conditions.pop_back();
+    }
   }
 
   std::vector<ByteView> conditions;
   std::optional<Nest> verdict;
   std::string verdict_map;
+  bool translates = false;
+  bool masquerades = false;
+  bool names_source = false;
 };
 
 // Extensions such as "tcp" demand the rule's protocol in an attribute that the kernel never lists.
@@ -111,8 +129,10 @@ class ExemptionWriter {
     }
   }
 
-  Status add(const NatChain& source) {
+  // With `chosen`, the copy replaces masquerades. Without, it repeats exemptions.
+  Status add(const NatChain& source, const ChosenSources* chosen = nullptr) {
     source_ = &source;
+    chosen_ = chosen;
     family_ = source.family;
     chains_.clear();
     sets_.clear();
@@ -122,7 +142,7 @@ class ExemptionWriter {
 
   Bytes take() {
     out_.end_batch(sequence_);
-    return keeping_chains_.empty() ? Bytes() : out_.take();
+    return final_chains_.empty() ? Bytes() : out_.take();
   }
 
  private:
@@ -143,34 +163,64 @@ class ExemptionWriter {
     return resource_exhausted(format("they have more than {} rules and elements", kMaxCopiedParts));
   }
 
-  // Returns the chain that translates an address to itself. Every copy ends in such a chain, so
-  // this is the first thing that is added to a table.
-  std::string keeping_chain() {
-    std::string name = source_->postrouting ? "keep_source" : "keep_destination";
-    if (!keeping_chains_.emplace(family_, name).second) return name;
+  // Every copy ends in such a chain, so this is the first thing that is added to a table. Returns
+  // whether the chain is new.
+  bool begin_final_chain(const std::string& name) {
+    if (!final_chains_.emplace(family_, name).second) return false;
     begin(NFT_MSG_NEWTABLE);
     begin(NFT_MSG_NEWCHAIN);
     out_.put_string(NFTA_CHAIN_NAME, name);
+    return true;
+  }
+
+  bool covers(Family family) const {
+    return family_ != (family == Family::kV4 ? TableFamily::kIp6 : TableFamily::kIp);
+  }
+
+  void put_own_rule(const std::string& chain, const nft::Rule& rule) {
+    std::vector<nft::Set> anonymous;
+    begin_rule(chain, nft::encode_expressions(rule, family_, anonymous));
+  }
+
+  // Goes to a chain that ends the copy. A packet that it does not translate is left to the
+  // original.
+  Result<CopiedVerdict> end_choice(bool uses_chosen) {
+    const std::string name = uses_chosen ? "choose_source" : "leave_source";
+    if (begin_final_chain(name)) {
+      for (const auto& [family, sources] : *chosen_) {
+        if (!uses_chosen || !covers(family)) continue;
+        const std::string map = SHOAL_TRY(put_set(sources, 1));
+        put_own_rule(name, nft::Rule().snat(family, nft::Mapped{{nft::saddr(family)}, map}));
+      }
+      put_own_rule(name, nft::Rule().accept());
+    }
+    return CopiedVerdict{NFT_GOTO, name};
+  }
+
+  // Returns the chain that translates an address to itself.
+  std::string keeping_chain() {
+    std::string name = source_->postrouting ? "keep_source" : "keep_destination";
+    if (!begin_final_chain(name)) return name;
     for (const Family family : {Family::kV4, Family::kV6}) {
-      if (family_ == (family == Family::kV4 ? TableFamily::kIp6 : TableFamily::kIp)) continue;
+      if (!covers(family)) continue;
       nft::Rule keep;
       if (source_->postrouting) {
         keep.snat(family, nft::Copied{nft::saddr(family)});
       } else {
         keep.dnat(family, nft::Copied{nft::daddr(family)});
       }
-      std::vector<nft::Set> anonymous;
-      begin_rule(name, nft::encode_expressions(keep, family_, anonymous));
+      put_own_rule(name, keep);
     }
     return name;
   }
 
-  // A packet that the original has translated or dropped never reaches the copy.
+  // A packet that the original has translated or dropped never reaches the copy of its exemptions.
   Result<CopiedVerdict> copy_verdict(const Nest& data, int depth) {
     const int32_t code = verdict_code(data);
-    if (code == NF_ACCEPT || (code == NFT_RETURN && depth == 0 && source_->return_exempts)) {
-      return CopiedVerdict{NFT_GOTO, keeping_chain()};
-    }
+    const bool exempts =
+        code == NF_ACCEPT || (code == NFT_RETURN && depth == 0 && source_->return_exempts);
+    if (chosen_ != nullptr && (exempts || code == NF_DROP)) return end_choice(false);
+    if (exempts) return CopiedVerdict{NFT_GOTO, keeping_chain()};
     if (code == NFT_JUMP || code == NFT_GOTO) {
       const std::string target = data.nest(NFTA_DATA_VERDICT).text(NFTA_VERDICT_CHAIN);
       std::string copy = SHOAL_TRY(copy_chain(target, depth + 1));
@@ -181,6 +231,9 @@ class ExemptionWriter {
 
   // Returns the verdict of a rule, or the one of its map that matters most to the copy.
   Result<CopiedVerdict> strongest_verdict(const ListedNatRule& rule, int depth) {
+    if (rule.translates && chosen_ != nullptr) {
+      return end_choice(rule.masquerades && !rule.names_source);
+    }
     if (rule.verdict) return copy_verdict(*rule.verdict, depth);
     CopiedVerdict out;
     if (rule.verdict_map.empty()) return out;
@@ -224,7 +277,8 @@ class ExemptionWriter {
     out_.nest(NFTA_CHAIN_HOOK, [&] {
       out_.put_number(NFTA_HOOK_HOOKNUM,
                       source_->postrouting ? NF_INET_POST_ROUTING : NF_INET_PRE_ROUTING);
-      out_.put_number(NFTA_HOOK_PRIORITY, nft::kLastNat - 1);
+      const int32_t next = chosen_ != nullptr ? source_->priority : nft::kLastNat;
+      out_.put_number(NFTA_HOOK_PRIORITY, static_cast<uint32_t>(std::max(next - 1, kFirstNat)));
     });
     out_.put_string(NFTA_CHAIN_TYPE, "nat");
   }
@@ -243,8 +297,8 @@ class ExemptionWriter {
         copy_attributes(data, {NFTA_LOOKUP_SREG, NFTA_LOOKUP_DREG, NFTA_LOOKUP_FLAGS}, expressions);
       });
     }
-    if (rule.verdict) {
-      const CopiedVerdict verdict = SHOAL_TRY(copy_verdict(*rule.verdict, depth));
+    if (rule.verdict_map.empty()) {
+      const CopiedVerdict verdict = SHOAL_TRY(strongest_verdict(rule, depth));
       expressions.put_expression("immediate", [&] {
         expressions.put_number(NFTA_IMMEDIATE_DREG, NFT_REG_VERDICT);
         nft::put_verdict(expressions, NFTA_IMMEDIATE_DATA, verdict.code, verdict.chain);
@@ -268,13 +322,18 @@ class ExemptionWriter {
     return copy.take();
   }
 
-  // The elements of the copy have no timeouts or counters.
   Result<std::string> copy_set(const std::string& set, int depth) {
-    constexpr uint32_t kKeptFlags =
-        NFT_SET_ANONYMOUS | NFT_SET_CONSTANT | NFT_SET_INTERVAL | NFT_SET_MAP | NFT_SET_CONCAT;
     std::string& name = sets_[{set, depth == 0}];
     if (!name.empty()) return name;
     NatSet listed = SHOAL_TRY(source_->read_set(set));
+    name = SHOAL_TRY(put_set(std::move(listed), depth));
+    return name;
+  }
+
+  // The elements of the copy have no timeouts or counters.
+  Result<std::string> put_set(NatSet listed, int depth) {
+    constexpr uint32_t kKeptFlags =
+        NFT_SET_ANONYMOUS | NFT_SET_CONSTANT | NFT_SET_INTERVAL | NFT_SET_MAP | NFT_SET_CONCAT;
     SHOAL_TRY(count_parts(listed.elements.size()));
     // The kernel expects intervals in ascending order, and one's end before the next one's start.
     std::ranges::sort(listed.elements, {}, [](const Bytes& each) {
@@ -285,7 +344,7 @@ class ExemptionWriter {
 
     const Nest definition(listed.definition);
     const uint32_t flags = definition.number(NFTA_SET_FLAGS) & kKeptFlags;
-    name = format("{}set{}", (flags & NFT_SET_ANONYMOUS) != 0 ? "__" : "", ++names_);
+    std::string name = format("{}set{}", (flags & NFT_SET_ANONYMOUS) != 0 ? "__" : "", ++names_);
     begin(NFT_MSG_NEWSET);
     out_.put_string(NFTA_SET_NAME, name);
     out_.put_number(NFTA_SET_ID, sequence_);  // required, and unique within the batch
@@ -317,9 +376,10 @@ class ExemptionWriter {
   uint32_t sequence_ = 1;
   uint32_t names_ = 0;
   size_t parts_ = 0;
-  std::set<std::pair<TableFamily, std::string>> keeping_chains_;
+  std::set<std::pair<TableFamily, std::string>> final_chains_;
   // These describe the current base chain. A RETURN in a map means more there than in a subchain.
   const NatChain* source_ = nullptr;
+  const ChosenSources* chosen_ = nullptr;
   TableFamily family_ = TableFamily::kInet;
   std::map<std::string, std::string> chains_;
   std::map<std::pair<std::string, bool>, std::string> sets_;
@@ -370,15 +430,31 @@ Result<std::vector<NatChain>> nftables_nat_chains(NetlinkSocket& socket) {
       added.family = static_cast<TableFamily>(table.family);
       added.postrouting = hook == NF_INET_POST_ROUTING;
       added.name = chain.text(NFTA_CHAIN_NAME);
+      added.priority = static_cast<int32_t>(chain.nest(NFTA_CHAIN_HOOK).number(NFTA_HOOK_PRIORITY));
       added.return_exempts = name == "nat" && added.name == "POSTROUTING";
     }
   }
   return out;
 }
 
-Result<Bytes> encode_nat_exemptions(std::span<const NatChain> chains) {
+ChosenSources read_chosen_sources(NetlinkSocket& socket) {
+  const NatChain host =
+      nat_chain_in(std::make_shared<Table>(socket, uint8_t{NFPROTO_INET}, std::string("shoal")));
+  ChosenSources out;
+  for (const Family family : {Family::kV4, Family::kV6}) {
+    // A map exists only while a network has the option.
+    Result<NatSet> map = host.read_set(family == Family::kV4 ? "source4" : "source6");
+    if (map) out.emplace(family, *std::move(map));
+  }
+  return out;
+}
+
+Result<Bytes> encode_nat_exemptions(std::span<const NatChain> chains, const ChosenSources& chosen) {
   ExemptionWriter out;
-  for (const NatChain& chain : chains) SHOAL_TRY(out.add(chain));
+  for (const NatChain& chain : chains) {
+    SHOAL_TRY(out.add(chain));
+    if (chain.postrouting && !chosen.empty()) SHOAL_TRY(out.add(chain, &chosen));
+  }
   return out.take();
 }
 

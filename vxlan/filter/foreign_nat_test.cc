@@ -48,6 +48,22 @@ TEST(NatExemptions, OnlyTheRulesThatLeadToAnAcceptAreCopied) {
   }
 }
 
+TEST(NatExemptions, AChosenSourceReplacesOnlyAMasqueradeThatNamesNoSource) {
+  const auto is_replaced = [](const nft::Rule& rule) {
+    NatChain chain{.postrouting = true, .name = "base"};
+    chain.read_rules = [&](const std::string&) -> Result<std::vector<Bytes>> {
+      return std::vector<Bytes>{nft::encoded(rule)};
+    };
+    const ChosenSources chosen = {{Family::kV4, NatSet()}};
+    const Bytes batch = encode_nat_exemptions({&chain, 1}, chosen).value();
+    return as_text(batch).contains("choose_source");
+  };
+  const Ip address = Ip::v4({192, 0, 2, 1});
+  EXPECT_TRUE(is_replaced(leaving_by("eth0").masquerade()));
+  EXPECT_FALSE(is_replaced(leaving_by("eth0").is(nft::kIpSaddr, address).masquerade()));
+  EXPECT_FALSE(is_replaced(leaving_by("eth0").accept()));
+}
+
 TEST(NatExemptions, AReturnFromIptablesPostroutingEqualsAnAccept) {
   const NatRuleset returning = {{"base", {leaving_by("wg0").leave()}}};
   const NatRuleset accepting = {{"base", {leaving_by("wg0").accept()}}};

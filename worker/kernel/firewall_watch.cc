@@ -54,7 +54,10 @@ FirewallChanges read_rule_changes(vxlan::NetlinkMonitor& rules, const PortFilter
     const bool own =
         table == "shoal" || (table.starts_with("shoal-") && table != vxlan::kUserTable);
     out.foreign = out.foreign || !(table.empty() || own);
-    out.no_nat = out.no_nat || table == vxlan::kNoNatTable;
+    // The copies also hold the networks' source addresses, which change with the whole table.
+    constexpr uint16_t kNewTable = 0x0a00;  // NFT_MSG_NEWTABLE of NFNL_SUBSYS_NFTABLES
+    const bool replaced = message->nlmsg_type == kNewTable;
+    out.no_nat = out.no_nat || table == vxlan::kNoNatTable || (replaced && table == "shoal");
     out.port_filter =
         out.port_filter || (filter != nullptr && table == vxlan::kFirewallTable.name &&
                             message->nlmsg_pid != filter->port_id());

@@ -126,6 +126,21 @@ class NatRules(ContainerdTest):
                          f"for i in iptables ip6tables; do $i-{kind} -t nat -F; "
                          f"$i-{kind} -t nat -X; done")
 
+    def test_a_chosen_address_outranks_a_masquerade_for_all_traffic(self):
+        self.addCleanup(self.shell, "iptables-nft -t nat -F")
+        self.shell(f"""i="iptables-nft -t nat -A POSTROUTING -o eth0"
+            $i -p tcp --dport {MAPPED} -j SNAT --to-source {self.own}; $i -j MASQUERADE""")
+        self.lab.shoal("h1", "network", "create", "-d", "bridge", "-o",
+                       f"com.docker.network.host_ipv4={self.second}", "mail")
+        self.addCleanup(self.lab.shoal, "h1", "network", "rm", "mail")
+        mail = Workload(self, "h1", "mail").attach("mail")
+
+        def source(workload, port):
+            return workload.run(*fetch(self.far, port), check=False).stdout.strip()
+
+        wait_until(lambda: source(mail, PLAIN) == self.second, "the network has its address")
+        self.assertEqual([source(mail, MAPPED), source(self.near, PLAIN)], [self.own] * 2)
+
     def test_iptables(self):
         self.check_iptables("nft")
 
