@@ -181,21 +181,6 @@ TEST_F(DataRulesTest, StartFirstStillOverlapsOnTheNodeWithTheData) {
   }
 }
 
-TEST_F(DataRulesTest, StartFirstRunsNoTwoTasksOnAnAnonymousVolume) {
-  db_.update.order = UpdateOrder::kStartFirst;
-  start_with("");
-  report_storage({{"/data", "web_data.1"}}, {});
-  db_.task.image += "1";
-  update(db_);
-  propose();
-  const std::vector<const Task*> tasks = store_.tasks_of(service().id);
-  EXPECT_EQ(std::ranges::count(tasks, TaskState::kRunning, &Task::desired), 1);
-  EXPECT_THAT(service().update.message, ::testing::HasSubstr("fell back to stop-first"));
-  pass(20);
-  expect_on("h3");
-  EXPECT_EQ(current().task.revision, service().revision);
-}
-
 TEST_F(DataRulesTest, SharedStorageMovesOnlyAfterTheOldTaskHasEnded) {
   db_.update.order = UpdateOrder::kStartFirst;
   start_with("nfs");

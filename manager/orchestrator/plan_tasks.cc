@@ -89,7 +89,7 @@ void choose_slots(const Service& service, const Surroundings& around,
   if (around.sole_slot != 0 && slots.size() < limit) add(around.sole_slot);
   if (slots.size() > replicas) {
     shrink(replicas, stable, around, slots, plan);
-  } else if (!stable && stops_first(service, around)) {
+  } else if (!stable && stops_first(service)) {
     // Under another number, a replica would start while the removed one is still stopping.
     for (const SlotKey& key : occupied) {
       if (slots.size() < limit) add(key.first);
@@ -178,7 +178,7 @@ void set_up_slots(const Service& service, const Surroundings& around, SlotFinder
     slot.ready_is_stuck =
         found.cannot_start(*slot.ready) && can_be_left_behind(service, around, *slot.ready);
   }
-  if (stops_first(service, around)) hold_back(found.occupied, found.slots, plan);
+  if (stops_first(service)) hold_back(found.occupied, found.slots, plan);
 }
 
 // Forgets the oldest ended tasks of a slot. As in Swarm, the limit includes the live tasks.

@@ -81,8 +81,6 @@ struct Surroundings {
   bool stays_on_node = false;  // A task's successor can only run on the same node.
   // No task may start while another of its slot may run on another node (slot_homes.h).
   bool one_writer = false;
-  // A task's successor takes over its anonymous volumes, so the two must not run together.
-  bool passes_on_volumes = false;
   uint32_t sole_slot = 0;  // It is added first and removed last (sole_slot.h). 0: there is none.
   // Whether another node than this ready task's cannot confirm the end of such a task.
   std::function<bool(const Task&)> awaits_writer = [](const Task&) { return false; };

@@ -135,7 +135,7 @@ class Updater {
         plan_(plan),
         how_(config_of(service)),
         back_(is_rolling_back(service)),
-        stops_first_(stops_first(service, around)),
+        stops_first_(stops_first(service)),
         all_slots_(slots.size() + around.parked.replicas) {}
 
   void run() {

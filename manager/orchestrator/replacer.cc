@@ -14,7 +14,7 @@ Replacer::Replacer(const Service& service, const Surroundings& around, const Slo
       around_(around),
       slots_(slots),
       plan_(plan),
-      stops_first_(stops_first(service, around)),
+      stops_first_(stops_first(service)),
       stable_(parse_slot_labels(service.spec).stable) {
   const auto is_placed = [](const Task* task) { return task != nullptr && !is_pending(*task); };
   for (const auto& [key, slot] : slots) {
@@ -61,7 +61,6 @@ void Replacer::replace_stop_first(const Slot& slot, uint32_t attempt) {
 
 bool Replacer::replace(const Slot& slot, uint32_t attempt) {
   if (stops_first_) {
-    if (!stops_first(service_)) stop_first_reason_ = "two tasks must not use one anonymous volume";
     replace_stop_first(slot, attempt);
     return true;
   }

@@ -7,7 +7,7 @@
 //                removed with the old task, whose addresses then pass to a new task.
 //   start-first  Start the successor. Stop the old task when the successor serves.
 //   fallback     Start-first is impossible, because the old task holds the only port, place or
-//                reservation, or an anonymous volume that it passes on. Continue as for stop-first.
+//                reservation. Continue as for stop-first.
 //
 // An object serves one plan. A ready task stays only as long as each plan asks for it again.
 #pragma once

@@ -13,7 +13,7 @@ SlotFinder::SlotFinder(const Service& service, const Surroundings& around, WallT
       around_(around),
       now_(now),
       plan_(plan),
-      drains_late_(drains_late(service) && !around.one_writer && !around.passes_on_volumes) {}
+      drains_late_(drains_late(service) && !around.one_writer) {}
 
 void SlotFinder::add(const Task& task) {
   const bool outdated = task.revision != service_.revision;

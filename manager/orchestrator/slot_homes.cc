@@ -100,17 +100,12 @@ bool SlotHomes::is_anonymous_data(const std::string& key) const {
 }
 
 void SlotHomes::note_reported_storage(std::span<const Task* const> tasks) {
-  for (const Task* task : tasks) {
-    for (const auto& volume : task->status.anonymous_volumes) {
-      passes_on_volumes_ = passes_on_volumes_ || is_anonymous_data(anonymous_key(volume.first));
-    }
-  }
   // A service that was scaled down may have thousands of records, and most have only volumes.
   if (stays_ && container_.data_paths.empty() && !container_.writes_shared_volume) return;
   // An earlier slot or task may have had on a disk what the present one has on a server, and the
   // other way around. Both rules apply then.
   std::set<std::string> shared;
-  bool is_local = has_volumes() || passes_on_volumes_;
+  bool is_local = has_volumes();
   const auto note = [&](const std::string& key) {
     is_local = is_local || is_anonymous_data(key) || container_.data_paths.contains(key);
   };
@@ -122,6 +117,7 @@ void SlotHomes::note_reported_storage(std::span<const Task* const> tasks) {
   }
   for (const Task* task : tasks) {
     shared.insert(task->status.shared_paths.begin(), task->status.shared_paths.end());
+    for (const auto& volume : task->status.anonymous_volumes) note(anonymous_key(volume.first));
   }
   const auto is_shared = [&shared](const std::string& path) { return shared.contains(path); };
   one_writer_ =

@@ -75,8 +75,6 @@ class SlotHomes {
   bool has_volumes() const { return !container_.local_volumes.empty(); }
   // Returns the slot that was last the sole replica (sole_slot.h), or 0 if it is not a known one.
   uint32_t sole_slot() const { return sole_slot_; }
-  // Returns true if a task has an anonymous volume that the next task of its slot takes over.
-  bool passes_on_volumes() const { return passes_on_volumes_; }
   // Returns true if `shoal service move` can take all slots to another node.
   bool is_movable() const;
   // By slot, and newest first.
@@ -127,7 +125,6 @@ class SlotHomes {
   bool stable_ = false;
   bool stays_ = false;  // with data on its node
   bool one_writer_ = false;
-  bool passes_on_volumes_ = false;
   bool records_ = false;  // Every slot gets a record.
   uint32_t sole_slot_ = 0;
   std::map<uint32_t, std::vector<Home>> homes_;

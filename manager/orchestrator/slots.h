@@ -23,10 +23,6 @@ inline bool is_older(const Task& a, const Task& b) {
 
 // Returns true if a slot's task must have ended before its replacement starts.
 bool stops_first(const Service& service);
-// As above, but also true if the service's storage overrules start-first.
-inline bool stops_first(const Service& service, const Surroundings& around) {
-  return around.passes_on_volumes || stops_first(service);
-}
 
 inline bool is_pending(const Task& task) { return task.status.state == TaskState::kPending; }
 

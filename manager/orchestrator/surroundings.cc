@@ -31,7 +31,6 @@ void consult_homes(const SlotHomes& homes, Surroundings& around) {
     });
   };
   around.one_writer = homes.has_one_writer();
-  around.passes_on_volumes = homes.passes_on_volumes();
   around.sole_slot = homes.sole_slot();
   around.stays_on_node =
       (homes.waits() && !homes.has_only_shared_data()) || homes.service().is_global();

@@ -44,7 +44,7 @@ std::string reason_not_to_fail_over(const services::ServiceSpec& stored,
   if (!sole) return "";
   if (!reported.anonymous_target.empty()) {
     return waits + "anonymous volume at " + reported.anonymous_target +
-           (stored.update().start_first() ? ", and updates stop-first for that volume" : "");
+           (stored.update().start_first() ? ", on which a start-first update runs two tasks" : "");
   }
   if (shared_binds == 0 && !container.writes_shared_volume) return "";
   return "writes to shared storage, and moves only when its task is known to have ended";

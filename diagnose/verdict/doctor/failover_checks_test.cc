@@ -55,7 +55,7 @@ TEST_F(FailoverTest, StartFirstOnAnAnonymousVolumeIsNamed) {
   add("cache", "type: 'tmpfs'").mutable_update()->set_start_first(true);
   (*add_task("cache").mutable_anonymous_volumes())["/data"] = "cache_data.1";
   EXPECT_THAT(judge_failover(services_, tasks_).at(0).evidence(),
-              ::testing::ElementsAre(::testing::HasSubstr("updates stop-first")));
+              ::testing::ElementsAre(::testing::HasSubstr("update runs two tasks")));
 }
 
 TEST_F(FailoverTest, OtherServicesAreNotListed) {
