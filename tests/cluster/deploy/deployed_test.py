@@ -67,7 +67,7 @@ class Deployed(ProjectTest):
 
     @slow
     def test_an_ended_replica_starts_again_beside_the_running_one(self):
-        app = running("until [ -e /tmp/end ]; do sleep 1; done", scale=2, restart="no", deploy={})
+        app = running("until rm /tmp/end; do sleep 1; done", scale=2, restart="no", deploy={})
         self.deploy("ended", app=app)
         (host, ending), staying = self.containers("ended_app")
         self.shoal("exec", ending, "sh", "-c", ": >/tmp/end", host=host)
