@@ -39,7 +39,7 @@ TEST_F(DeployPlan, TheFirstPlanShowsEachDecision) {
   run      job migrate
              runs to completion in each deployment
   create   service once
-             never restarted, even after a drain or a reboot
+             not restarted after an exit
              updates are stop-first, and roll back on failure
   create   service web
              gets a copy of /project/start.sh, as a secret

@@ -43,17 +43,15 @@ bool may_start_first(const Draft& draft) {
   return draft.has_health_check() || has_clients(draft);
 }
 
-void resume_interrupted_tasks(Draft& draft, bool by_default) {
+void resume_interrupted_tasks(Draft& draft, bool has_policy) {
   constexpr char kCondition[] = "TaskTemplate.RestartPolicy.Condition";
   const bool restarts = text_at(draft.service.spec, kCondition) != "none";
-  if (!draft.keeps_former_defaults && (restarts || by_default)) {
-    put_entry(draft.service.spec, "Labels", manager::kResumeLabel, "true");
-  }
+  const bool resumes = !draft.keeps_former_defaults && (restarts || !has_policy);
+  if (resumes) put_entry(draft.service.spec, "Labels", manager::kResumeLabel, "true");
   if (restarts || draft.service.is_job()) return;
-  draft.service.decisions.emplace_back(
-      by_default ? "not restarted after an exit, because it has no `restart`"
-                 : "never restarted, even after a drain or a reboot");
-  if (by_default && draft.deployed != nullptr &&
+  draft.service.decisions.emplace_back(resumes ? "not restarted after an exit"
+                                               : "never restarted, even after a drain or a reboot");
+  if (resumes && text_at(draft.source, "restart").empty() && draft.deployed != nullptr &&
       text_at(draft.deployed->spec(), kCondition) != "none") {
     draft.warn(
         "no longer restarted after a failure, because it has no published ports, Traefik labels or "

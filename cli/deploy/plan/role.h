@@ -13,8 +13,8 @@ void choose_role(Draft& draft);
 
 bool may_start_first(const Draft& draft);
 
-// Lets a drain, a lost node or a reboot bring back a task, unless the file forbids all restarts.
-// The restart policy must be chosen. `by_default` means that the file says nothing about it.
-void resume_interrupted_tasks(Draft& draft, bool by_default);
+// Lets a drain, a lost node or a reboot bring back a task, unless `deploy.restart_policy` forbids
+// all restarts. The restart policy must be chosen. `has_policy` means that the file has that key.
+void resume_interrupted_tasks(Draft& draft, bool has_policy);
 
 }  // namespace shoal::cli::deploy

@@ -50,7 +50,7 @@ TEST_F(ServiceRole, OnlyAServerGetsTheDefaultsOfACluster) {
       {R"({"a": {"healthcheck": {"test": ["CMD", "true"]}}})",
        "server=false resumes=true none stop-first"},
       {R"({"a": {"restart": "always"}})", "server=false resumes=true any stop-first"},
-      {R"({"a": {"restart": "no"}})", "server=false resumes= none stop-first"},
+      {R"({"a": {"restart": "no"}})", "server=false resumes=true none stop-first"},
       {R"({"a": {"deploy": {"restart_policy": {"condition": "none"}}}})",
        "server=false resumes= none stop-first"},
       {R"({"a": {"deploy": {"update_config": {"order": "start-first"}}}})",

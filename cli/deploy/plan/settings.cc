@@ -356,7 +356,7 @@ void choose_restart_policy(Draft& draft) {
   if (has_policy) policy = Value::object({{"Condition", is_job ? "on-failure" : "any"}});
   put(draft.service.spec, "TaskTemplate.RestartPolicy", std::move(policy));
   copy_settings(draft, kRestartSettings, "deploy.restart_policy.", "TaskTemplate.RestartPolicy.");
-  resume_interrupted_tasks(draft, restart.empty() && !has_policy);
+  resume_interrupted_tasks(draft, has_policy);
 }
 
 // An update and a deployment wait for the first check. With a start period of one interval, that
