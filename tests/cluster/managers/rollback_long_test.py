@@ -8,6 +8,7 @@ from lab import ClusterTest, main, wait_until
 from rollbacks import copy_files, create_network, wait_until_level, warning_codes
 
 SILENCE_WARNING_SECONDS = 60
+TIMED_OUT = 10
 
 
 class VoterTest(ClusterTest):
@@ -86,8 +87,10 @@ class CopyOfASoleManager(VoterTest):
         steps = re.findall(r"`shoal ([^`]+)`", stalled["Remedy"])
         self.assertEqual(steps, re.findall(r"`shoal ([^`]+)`", own["Remedy"]))
         demote, status, promote, leave = map(str.split, steps)
-        self.lab.shoal(leader, *demote)
         deadline = time.monotonic() + 30
+        # The remedy provides for a node that stays a manager, and `demote` then times out.
+        demoted = self.lab.shoal(leader, *demote, check=False)
+        self.assertIn(demoted.returncode, (0, TIMED_OUT), demoted.stderr)
 
         def is_worker():
             return "(h1, worker)" in self.lab.shoal("h1", *status).stdout
