@@ -180,7 +180,8 @@ const Service* service_mounting(const Store& store, const std::string& volume,
       }
     }
     // A sole replica's anonymous volume belongs to its slot.
-    for (const auto& entry : recorded_anonymous_volumes(store, *service, 1)) {
+    const uint32_t slot = std::max(find_sole_slot(store, service->spec), 1U);
+    for (const auto& entry : recorded_anonymous_volumes(store, *service, slot)) {
       if (entry.second == volume) return service;
     }
   }
