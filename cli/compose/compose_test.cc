@@ -110,6 +110,8 @@ TEST(ComposeProgress, OnlyTasksSinceTheStartCount) {
   db.tasks = {task_at(1, TaskState::kRunning, TaskState::kComplete)};
   EXPECT_FALSE(*has_reached(Goal::kCompleted, db, {}, {}));
   db.tasks.push_back(task_at(6, TaskState::kRunning, TaskState::kStarting));
+  EXPECT_FALSE(*has_reached(Goal::kStarted, db, {}, std::chrono::minutes(1)));
+  db.tasks.back().mutable_task()->mutable_status()->set_message("health check has not passed yet");
   EXPECT_TRUE(*has_reached(Goal::kStarted, db, {}, std::chrono::minutes(1)));
   EXPECT_FALSE(*has_reached(Goal::kHealthy, db, {}, std::chrono::minutes(1)));
   db.tasks.push_back(task_at(7, TaskState::kRunning, TaskState::kRejected));

@@ -14,8 +14,6 @@ using control::ListedTask;
 using namespace std::chrono_literals;
 
 constexpr Duration kPlacementTimeout = 30s;
-// A task is also in the state starting for a moment before its process exists.
-constexpr Duration kStartingTime = 3s;
 
 Result<bool> has_stopped(const Observation& seen, const Names& down_nodes) {
   if (!seen.state.service().stopped()) return conflict("another command has started it again");
@@ -47,8 +45,9 @@ Result<bool> task_has_reached(Goal goal, const ListedTask& task, Duration waited
     return conflict(format("task {} is in the state {}: {}", task_name(task),
                            state_name(status.state()), status.message()));
   }
+  // A starting task has no message until its process exists and awaits the health check.
   return goal == Goal::kStarted && state == TaskState::kStarting && !blocked &&
-         waited > kStartingTime;
+         !status.message().empty();
 }
 
 }  // namespace
