@@ -47,6 +47,7 @@ struct ServiceScaleCommand {
 };
 struct ServiceRemoveCommand {
   std::vector<std::string> services;
+  bool detach = false;
 };
 struct ServiceListCommand {
   std::vector<std::string> filters;

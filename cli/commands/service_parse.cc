@@ -88,6 +88,10 @@ class Builder {
     auto [remove, removed] =
         leaf<ServiceRemoveCommand>(service_, "rm", "Remove one or more services");
     remove->add_option("SERVICE", removed->services, "Service name or ID")->required();
+    remove
+        ->add_flag("-d,--detach", removed->detach,
+                   "Exit immediately instead of waiting for the tasks to stop")
+        ->check(boolean_value());
   }
 
   void add_use_copy() {

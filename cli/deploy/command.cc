@@ -65,6 +65,7 @@ class Deployment {
     if (!succeeded) {
       return report_failures("deployment", plan, *outcome, releases.describe_after_failure());
     }
+    SHOAL_TRY(await_former_tasks(client_, plan, *outcome));
     report_success(plan, *outcome);
     return ok_status();
   }

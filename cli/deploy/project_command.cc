@@ -115,6 +115,7 @@ class ProjectReleases {
       return report_failures("rollback", plan, outcome, log.describe_after_failure());
     }
     SHOAL_TRY(log.record(Kind::kEnd, {number}));
+    SHOAL_TRY(await_former_tasks(client_, plan, outcome));
     print_text("\nReturned " + subject + ". Its data and your files have not changed.\n");
     return ok_status();
   }

@@ -8,6 +8,7 @@
 #include "base/runtime/standard_streams.h"
 #include "base/types/format.h"
 #include "cli/client/filters.h"
+#include "cli/client/services/task_exits.h"
 #include "cli/client/terminal/painter.h"
 
 namespace shoal::cli::deploy {
@@ -65,6 +66,15 @@ Result<Outcome> roll_out_and_show(const Plan& plan, const Facts& facts, Cluster&
       SHOAL_TRY(roll_out(plan, facts, cluster, std::chrono::seconds(wait_seconds), show));
   for (const std::string& warning : outcome.warnings) print_text("Warning: " + warning + "\n");
   return outcome;
+}
+
+Status await_former_tasks(Client& client, const Plan& plan, const Outcome& outcome) {
+  std::set<std::string> changed;
+  for (const auto& [key, seen] : outcome.deployed) changed.insert(seen.state.service().id());
+  for (const Orphan& orphan : plan.orphans) {
+    if (plan.prunes && orphan.noun == "service") changed.insert(orphan.id);
+  }
+  return await_task_exits(client, changed);
 }
 
 Error report_failures(const std::string& action, const Plan& plan, const Outcome& outcome,

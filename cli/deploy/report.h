@@ -20,6 +20,9 @@ Status confirm_plan(const std::string& action, const Plan& plan);
 Result<Outcome> roll_out_and_show(const Plan& plan, const Facts& facts, Cluster& cluster,
                                   uint32_t wait_seconds);
 
+// Waits until the tasks that a successful rollout has removed or replaced have exited.
+Status await_former_tasks(Client& client, const Plan& plan, const Outcome& outcome);
+
 // Prints the failures and then `releases`. Returns the command's error.
 Error report_failures(const std::string& action, const Plan& plan, const Outcome& outcome,
                       const std::string& releases);

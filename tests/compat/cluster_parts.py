@@ -106,7 +106,7 @@ class RetiredNetwork(Part):
                                  f"--stop-grace-period 1h {BUSYBOX_MOUNT} {HTTPD}")
         wait_for(lambda: self.shoal(self.manager, "service ls --filter name=slow --format "
                                                   "{{.Replicas}}"), "1/1\n", "the task runs")
-        self.shoal(self.manager, "service rm slow")
+        self.scenario.apis[self.manager]("DELETE", "/services/slow")
         self.scenario.apis[self.manager]("DELETE", "/networks/retired")
 
     def check_changes(self):

@@ -33,7 +33,7 @@ class NoIpv6(MachineTest):
         self.lab.shoal("h1", "service", "create", "--name", "web", "--publish", "8080:80",
                        "--constraint", "node.hostname==h2", "--stop-grace-period", "0s", "box",
                        "sh", "-c", SERVE)
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "web")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "web")
         self.lab.shoal("h2", "run", "--detach", "--name", "local", "--publish", "8081:80", "box",
                        "sh", "-c", SERVE)
         self.addCleanup(self.lab.shoal, "h2", "rm", "--force", "local")

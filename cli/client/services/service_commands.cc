@@ -15,6 +15,7 @@
 #include "cli/client/services/service_follow.h"
 #include "cli/client/services/service_log.h"
 #include "cli/client/services/service_spec.h"
+#include "cli/client/services/task_exits.h"
 #include "cli/client/terminal/terminal.h"
 #include "cli/render/render.h"
 #include "model/settings/service_labels.h"
@@ -135,15 +136,20 @@ class Executor {
 
   Status operator()(const ServiceRemoveCommand& command) {
     ErrorList errors;
+    std::set<std::string> awaited;
     for (const std::string& name : command.services) {
       control::RemoveServiceRequest request;
       request.set_service(name);
       const auto removed = client_.call(kRemoveService, request);
       if (removed) {
         out_ += name + "\n";
+        if (!command.detach) awaited.insert(removed->id());
       } else {
         errors.add(removed.error());
       }
+    }
+    if (const Status exited = await_task_exits(client_, awaited); !exited) {
+      errors.add(exited.error());
     }
     return errors.empty() ? ok_status() : Status(errors.join());
   }

@@ -7,6 +7,7 @@
 #include "base/codec/unicode.h"
 #include "base/runtime/standard_streams.h"
 #include "cli/client/services/service_progress.h"
+#include "cli/client/services/task_exits.h"
 #include "cli/client/terminal/interruption.h"
 #include "cli/client/terminal/painter.h"
 
@@ -43,7 +44,7 @@ Status follow_service(Client& client, const Output& output, const std::string& s
     const auto picture = progress.look(response.service(), tasks, steady_now());
     if (!output.quiet) painter.paint(picture.lines);
     if (picture.failed) return *picture.failed;
-    if (picture.done) return ok_status();
+    if (picture.done) return await_task_exits(client, {response.service().service().id()});
     std::this_thread::sleep_for(kLookAgain);
   }
 }

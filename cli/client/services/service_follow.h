@@ -1,4 +1,4 @@
-// Waits for a service to converge, and shows its progress.
+// Waits for a service to converge and for its former tasks to exit, and shows its progress.
 #pragma once
 
 #include <string>

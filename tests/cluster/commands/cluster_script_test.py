@@ -164,7 +164,7 @@ class ClusterScript(ContainerdTest):
         self.lab.shoal("h1", "service", "create", "--no-resolve-image", "--name", "cache",
                        "--constraint", "node.hostname==h4", "--mount", "src=hot,dst=/data",
                        "--stop-signal", "KILL", "--update-monitor", "1ms", "box", "sleep", "900")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "cache")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "cache")
         self.assertRegex(self.cluster("upgrade h1 h4 h2 h3"),
                          '"cache" waits for the node with its volume hot.\n.*stable=false cache')
         self.assertEqual(installed.read_text().split(), [*order, "h4"])

@@ -127,7 +127,7 @@ class Input(ContainerdTest):
 
     def test_control_characters_in_labels_and_errors_are_escaped(self):
         self.shoal(*SERVICE, "odd", "--label", f"a={HOSTILE}", "box")
-        self.addCleanup(self.shoal, "service", "rm", "odd")
+        self.addCleanup(self.shoal, "service", "rm", "-d", "odd")
         self.assert_harmless(self.shoal("service", "inspect", "--pretty", "odd").stdout)
         self.assert_harmless(self.shoal("service", "inspect", "odd").stdout)
         self.assert_harmless(self.shoal(*CREATE, HOSTILE, check=False).stderr)

@@ -74,7 +74,7 @@ class DataCopies(ProjectTest):
     def create(self, service, volume, *flags):
         self.shoal("service", "create", "-d", "--no-resolve-image", "--name", service, *flags,
                    "--mount", f"src={volume},dst=/data", "box:1", *IDLE)
-        self.addCleanup(self.shoal, "service", "rm", service)
+        self.addCleanup(self.shoal, "service", "rm", "-d", service)
 
     def test_a_service_and_a_job_find_files_that_were_just_written(self):
         for host, flags in (("h1", ()), ("h2", ()), ("h2", ("--mode", "replicated-job"))):

@@ -103,7 +103,7 @@ class Deployment(DeployTest):
             "update_config": {"monitor": "1s"}}}
         self.model = {"name": "kept", "services": {"db": db}}
         self.deploy()
-        self.addCleanup(self.shoal, "service", "rm", "kept_db")
+        self.addCleanup(self.shoal, "service", "rm", "-d", "kept_db")
         (self.files / "kept.yaml").write_text("services: {db: {image: 'box:1'}}")
         label = "com.docker.compose.project"
         for host in self.hosts:
@@ -204,7 +204,7 @@ class Releases(DeployTest):
         self.model = {"name": "private", "services": {"app": {
             "image": image, "command": ["sleep", "900"], "stop_grace_period": "0s",
             "deploy": {"placement": {"constraints": ["node.hostname==h2"]}}}}}
-        self.addCleanup(self.shoal, "service", "rm", "private_app")
+        self.addCleanup(self.shoal, "service", "rm", "-d", "private_app")
         self.assertIn(f"Pulling {image}", self.deploy())
         self.assertRegex(log.read_text()[before:], r'/v2/private/manifests/\S+ HTTP/[\d.]+" 200')
         self.assertIn(f"{image}@{registry.digest('private:1')}",

@@ -21,7 +21,7 @@ class Applications(DockerTest):
         return self.lab.shoal("h1", *arguments, check=False)
 
     def service(self, name, *arguments):
-        self.addCleanup(self.shoal, "service", "rm", name)
+        self.addCleanup(self.shoal, "service", "rm", "-d", name)
         self.lab.shoal("h1", "service", "create", "--name", name, "--network", "net",
                        "--no-resolve-image", "--stop-grace-period", "1ms", "--update-monitor",
                        "1ms", *arguments)

@@ -105,14 +105,14 @@ class Bugreport(DockerTest):
         created = self.api.request("POST", "/services/create", spec, {
             "X-Registry-Auth": base64.urlsafe_b64encode(json.dumps(login).encode()).decode()})
         self.assertEqual(created.status, 201, created.body)
-        self.addCleanup(shoal, "service", "rm", "web")
+        self.addCleanup(shoal, "service", "rm", "-d", "web")
         for name, *flags in (
                 ("broken", "--secret", "my-secret", "--config", "my-config", "--constraint",
                  "node.hostname==h1", "--entrypoint", f"/{canary('task error')}"),
                 ("unplaced", "--constraint", f"node.labels.zone=={canary('constraint')}")):
             shoal("service", "create", "-d", "--no-resolve-image", "--restart-condition", "none",
                   "--name", name, *flags, "busybox")
-            self.addCleanup(shoal, "service", "rm", name)
+            self.addCleanup(shoal, "service", "rm", "-d", name)
         self.container(
             "box", "--network", "sealed", "-e", f"A={canary('env')}", "--label",
             f"a={canary('label')}", "--label", f"code={canary('label with a known key')}",

@@ -248,7 +248,7 @@ class Workloads(Diagnosis, ContainerdTest):
         self.lab.shoal("h1", "service", "create", "--name", name, "--network", "front",
                        "--stop-grace-period", "0s", "--constraint", "node.hostname==h2",
                        "--update-monitor", "2s", *flags, "busybox", *command)
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", name)
 
     def test_no_shared_network(self):
         self.container("h2", "db", ["--network", "back"], "httpd", "-f", "-p", "80")

@@ -117,7 +117,7 @@ class Cluster(Doctor, ContainerdTest):
             self.lab.shoal("h1", "service", "create", "--detach", "--name", name, "--constraint",
                            f"node.hostname=={node}", "--restart-condition", "none",
                            "--no-resolve-image", "busybox", "sh", "-c", "exit 7")
-            self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
+            self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", name)
         failing, pending = self.expect(("task-failing", "crash"),
                                        ("task-unschedulable", "homeless"))
         self.assertIn("7", failing["Evidence"][0])

@@ -189,13 +189,13 @@ class Cluster(ContainerdTest):
         floating = self.lab.env("h1")["ADDRESS"].rsplit(".", 1)[0] + ".245"
         self.lab.shoal("h1", "service", "create", "-d", "--name", "floats", "--replicas", "0",
                        "-p", "8098:80", "-l", f"shoal.floating={floating}", "busybox")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "floats")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "floats")
         wait_until(lambda: Scrape(self.lab, "h2").series("shoal_floating_ip_held"),
                    "h2 knows the floating IP")
 
         self.lab.shoal("h1", "service", "create", "--detach", "--name", "audited", "--replicas=0",
                        "--publish", "8070:80", "--label", "shoal.policy=audit", "busybox")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "audited")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "audited")
         wait_until(lambda: Scrape(self.lab, "h1").series("shoal_policy_connections_total"),
                    "the policy has counters")
 

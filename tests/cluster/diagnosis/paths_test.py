@@ -90,7 +90,7 @@ class Paths(ClusterTest):
         # A published port puts every node on the ingress network, which is all that h4 shares.
         self.lab.shoal("h1", "service", "create", "-d", "--name", "idle", "--replicas", "0",
                        "--no-resolve-image", "-p", "8080:80", "none")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "idle")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "idle")
         hole = ("mtu-black-hole", "full-size packets of overlay traffic on 4789/udp are lost "
                 "between h1 and h2 in both directions, while small packets pass")
         tcp = ("tcp-corrupted", "TCP in overlay traffic on 4789/udp is corrupted or lost "

@@ -37,7 +37,7 @@ class ProjectAdvice(ProjectTest):
         app = web("timeout 2 wget -qO- db; sleep 1")
         db = web(networks={"back": {}}, labels={"shoal.allow.in": "none"})
         self.deploy("net", app=app, db=db)
-        self.addCleanup(self.shoal, "service", "rm", "net_app", "net_db")
+        self.addCleanup(self.shoal, "service", "rm", "-d", "net_app", "net_db")
         remedy = self.remedy("no-shared-network")
         self.assertEqual(self.cause("net_app", "db:80")["Remedy"], remedy)
         self.expect_edit(remedy, "app",

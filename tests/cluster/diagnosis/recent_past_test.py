@@ -39,7 +39,7 @@ class Links(Doctor, ContainerdTest):
         self.lab.shoal("h1", "import", self.files / "busybox.tar", "busybox")
         self.lab.shoal("h1", "service", "create", "--name", "once", "--restart-delay", "1s",
                        "--constraint", "node.hostname==h1", "busybox", "sleep", "1000")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "once")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "once")
         self.lab.shoal("h1", "kill", self.lab.shoal("h1", "ps", "-q").stdout.strip())
         wait_until(lambda: self.lab.shoal("h1", "doctor").stdout.endswith(
             "\nFound 1 note that may explain failing requests.\n"), "doctor counts the note")

@@ -185,7 +185,7 @@ class Deletions(ContainerdTest):
         (self.files / "secret").write_text("word")
         self.shoal("secret", "create", "word", self.files / "secret")
         self.service("keeper", "--secret", "word", "--restart-condition", "none")
-        self.addCleanup(self.shoal, "service", "rm", "keeper")
+        self.addCleanup(self.shoal, "service", "rm", "-d", "keeper")
         stopped = self.shoal("ps", "-q", "-f", "name=keeper")
         self.shoal("stop", stopped)
         self.refused("`shoal service update --force`", "start", stopped)

@@ -29,7 +29,7 @@ class Unhealthy(ContainerdTest):
     def create(self, name, flags, *command):
         self.lab.shoal("h1", "service", "create", "--detach", "--name", name, "--no-resolve-image",
                        "--stop-grace-period", "0s", *flags.split(), "busybox", *command)
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", name)
 
     def tasks(self, name, state):
         """Returns the node of each task in that state."""
@@ -82,7 +82,7 @@ class Unhealthy(ContainerdTest):
         self.lab.shoal("h1", "service", "create", "--quiet", "--name", "split", "--mode", "global",
                        "--no-resolve-image", "--stop-grace-period", "0s", "--update-monitor", "0s",
                        "app", "sleep", "3600")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "split")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "split")
         self.assertEqual(releases(), ["2", "1"])
         # Each host has imported busybox by itself, so only the IDs of these images differ.
         self.create("equal", "--mode global", "sleep", "3600")

@@ -146,7 +146,7 @@ class Cluster(Why, ContainerdTest):
         self.lab.shoal("h1", "service", "create", "--name", "edge", "--stop-grace-period", "0s",
                        "--constraint", "node.hostname==h2", "--publish",
                        "mode=host,published=8093,target=80", "busybox", *SERVER)
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "edge")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "edge")
         self.why("outside", "edge")
         self.why("outside", "h1:8093", "port-not-published", "host mode")
 

@@ -245,7 +245,7 @@ class Projects(ContainerdTest):
                                "--network", f"name=proxy,alias={name}", "--no-resolve-image",
                                "--constraint", f"node.hostname=={host}", "--update-monitor", "1s",
                                "box:1")
-                self.addCleanup(self.lab.shoal, "h1", "service", "rm", f"{stack}_{name}",
+                self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", f"{stack}_{name}",
                                 check=False)
         apps = {stack: self.lab.shoal("h1", "ps", "-q", "-f", f"name={stack}_app").stdout.strip()
                 for stack in self.PROJECTS}
@@ -276,7 +276,7 @@ class Projects(ContainerdTest):
             self.lab.shoal("h1", "service", "create", "-d", "--name", name, "--hostname", hostname,
                            "--network", f"name=net,alias={name[-3:]}", "--health-cmd", "false",
                            "--health-start-period", "1h", "--no-resolve-image", "box:1")
-            self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
+            self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", name)
         task = wait_until(lambda: self.lab.shoal("h1", "service", "ps", "-q", "--no-trunc",
                                                  "shop_api").stdout.strip(), "there is a task")
         for name in (f"shop_api.1.{task}", "db-1"):

@@ -123,7 +123,7 @@ class Runtime(DockerTest):
                        "node.hostname==h1", *IDLE)
         self.addCleanup(wait_until, lambda: not self.docker("ps", "-aqf", "name=job").stdout,
                         "the task is removed")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "job")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "job")
         task = wait_until(lambda: self.docker("ps", "-qf", "name=job").stdout.strip(), "it runs")
         self.refused(409, "belongs to a service", "POST", f"{task}/rename", name="mine")
         self.refused(409, "its service restarts it", "POST", f"{task}/update",

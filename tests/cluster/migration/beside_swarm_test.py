@@ -185,7 +185,7 @@ class RealSwarm(containers.ContainerdTest):
                        "--constraint", "node.hostname==h1", "--stop-signal", "KILL", *SERVE)
         self.addCleanup(lambda: wait_until(lambda: not self.lab.shoal("h1", "ps", "-q").stdout,
                                            "the task has ended"))
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "web")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "web")
         self.docker["h1"]("rm", "-f", "holder")
         for host, port in (("h1", 8080), ("h2", 8080), ("h1", 8081)):
             wait_until(lambda host=host, port=port: self.page(host, port) == PAGE,

@@ -117,7 +117,7 @@ class Exposed(ExposeTest):
                        "--label", "shoal.allow.in=container:host-h2:80", "box", "httpd", "-f")
         self.addCleanup(wait_until, lambda: not any(
             name.startswith("web") for name in self.lab.endpoint_names("h1", "shop")), "web ends")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "web")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "web")
         wait_until(lambda: self.traffic("probe", "web.shop.shoal", 80, 1) == "open"
                    if self.names("web.shop.shoal") else False, "the policy allows host-h2")
         self.lab.shoal("h2", "network", "unexpose", "shop")

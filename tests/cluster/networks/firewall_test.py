@@ -290,7 +290,7 @@ class OtherFirewalls(FirewallTest):
         wait_until(lambda: self.opens(8082), "the printed rule opens the port")
         created = self.lab.shoal("h1", "service", "create", "--detach", "--name", "idle",
                                  "--replicas", "0", "--no-resolve-image", "-p", "8083:80", "box")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "idle")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "idle")
         self.assertIn("tcp dport 8083 accept", created.stderr)
 
     @slow

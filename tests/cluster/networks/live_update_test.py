@@ -69,7 +69,7 @@ class LiveUpdate(ContainerdTest):
                        "--constraint", "node.hostname==h2", "--stop-signal", "KILL", "busybox",
                        "sleep", "900")
         self.addCleanup(wait_until, lambda: not containers(), "no task is left")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "echo")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "echo")
         pid = self.lab.json("h2", "inspect", containers()[0])[0]["State"]["Pid"]
         inside = ("nsenter", "-t", str(pid), "-n")
         self.start(*inside, *RUN_TRAFFIC, "echo", ECHO)

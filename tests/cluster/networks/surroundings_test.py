@@ -166,7 +166,7 @@ class OneHost(ContainerdTest):
 class InternalService(ContainerdTest):
     def test_a_published_port_gives_no_way_out_unless_a_label_does(self):
         def create(name, *flags):
-            self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
+            self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", name)
             return self.lab.shoal("h1", "service", "create", "--name", name, "--network", "vault",
                                   "--no-resolve-image", "--constraint", "node.hostname==h1",
                                   "--stop-grace-period", "0s", *flags, "box", "httpd", "-f").stderr

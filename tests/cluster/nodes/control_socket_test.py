@@ -18,7 +18,7 @@ class ControlSocket(ClusterTest):
         self.pid = int(self.lab.env("h1")["PID"])
         self.lab.shoal("h1", "service", "create", "-d", "--name", "web", "--replicas", "0",
                        "--no-resolve-image", "web")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "web", check=False)
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "web", check=False)
 
     def set_limit(self, limit):
         before = resource.prlimit(self.pid, resource.RLIMIT_NOFILE)
@@ -43,7 +43,7 @@ class ControlSocket(ClusterTest):
     def assert_the_service_can_be_removed(self):
         for _ in range(10):
             self.lab.shoal("h1", "--timeout", "4", "status")
-        self.lab.shoal("h1", "--timeout", "4", "service", "rm", "web")
+        self.lab.shoal("h1", "--timeout", "4", "service", "rm", "-d", "web")
         self.assertEqual(self.lab.json("h1", "service", "ls", "--json"), [])
 
     def test_without_a_free_descriptor(self):

@@ -62,7 +62,7 @@ class LossySites(SitesTest):
                        "--hostname", "old-{{.Node.Hostname}}", IMAGE, "serve", TARGET)
         self.addCleanup(wait_until, lambda: not any(
             self.lab.shoal(host, "ps", "-aq").stdout for host in self.hosts), "no task is left")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "web")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "web")
         self.assert_all_talk(ends)
         vip, = wait_until(lambda: ends["h1"].resolve("web"), "the service has an address")
         clients = [end.start(PROGRAM, "ask", "tcp", REQUESTS_PER_SECOND, 0, TARGET, f"{host}={vip}")

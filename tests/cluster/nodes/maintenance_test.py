@@ -77,7 +77,7 @@ class MaintenanceTest(ShutdownTest):
                            "--health-start-interval", "300ms", IMAGE, "serve", TARGET)
         self.addCleanup(wait_until, lambda: not self.lab.shoal("h1", "node", "ps", "-q",
                                                                *self.hosts).stdout, "no task runs")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", *PORTS)
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", *PORTS)
         wait_until(lambda: sorted(self.places().values()) == self.hosts, "each host runs a task")
         self.clients = Clients(self.outside)
         self.addCleanup(self.clients.stop)

@@ -20,7 +20,7 @@ class Tasks(ShutdownTest):
         self.lab.shoal("h1", "service", "create", "--name", name, "--no-resolve-image",
                        "--restart-delay", "100ms", *words)
         self.addCleanup(wait_until, lambda: not self.running() + self.running("h2"), "tasks end")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", name)
 
     def create_on_h2(self):
         """The service's task exits with 0, which would not restart it in the normal case."""

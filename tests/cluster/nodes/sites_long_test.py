@@ -49,7 +49,7 @@ class Routers(SitesTest):
                        "--hostname", "{{.Node.Hostname}}", IMAGE, "serve", TARGET)
         self.addCleanup(wait_until, lambda: not any(
             self.lab.shoal(host, "ps", "-aq").stdout for host in self.hosts), "no task is left")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "web")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "web")
         self.assert_all_talk(ends)
         self.assert_services_work(ends)
 

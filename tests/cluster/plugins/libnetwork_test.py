@@ -201,7 +201,7 @@ class Plugin(PluginTest, TranscriptTest):
         self.lab.shoal("h1", "service", "create", "--name", "mesh", "--network", "both", "-p",
                        "8082:80", "--constraint", "node.hostname==h1", "--stop-signal", "KILL",
                        *SERVE)
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "mesh")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "mesh")
         task = self.lab.shoal("h1", "ps", "-q").stdout.strip()
         self.lab.shoal("h1", "run", "-d", "--name", "local", "-p", "8083:80", *SERVE)
         self.addCleanup(self.lab.shoal, "h1", "rm", "-f", "local")

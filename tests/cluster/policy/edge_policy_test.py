@@ -80,7 +80,7 @@ class EdgeTest(ContainerdTest):
         return self.inside("h1", name)
 
     def remove_service(self, name):
-        self.lab.shoal("h1", "service", "rm", name, check=False)
+        self.lab.shoal("h1", "service", "rm", "-d", name, check=False)
         wait_until(lambda: not self.lab.shoal("h1", "ps", "-aq", "-f", f"name={name}").stdout,
                    f"the task of {name} is gone")
 
@@ -186,7 +186,7 @@ class InCluster(EdgeTest):
         findings = self.lab.shoal("h1", "doctor", check=False).stdout
         self.assertNotRegex(findings, "shoal-edge|shoal-mesh-policy")
 
-        self.lab.shoal("h1", "service", "rm", "web")
+        self.lab.shoal("h1", "service", "rm", "-d", "web")
         for _ in range(3):
             self.check(task, [f"{FRIEND} 80 tcp"], [f"{STRANGER} 80 tcp"])
 

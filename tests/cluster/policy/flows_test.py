@@ -41,7 +41,7 @@ class Flows(Why, ContainerdTest):
 
     def server(self, name, *flags, command=SERVER):
         self.create(name, "h2", *flags, command=command)
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", name)
         return self.task("h2", name)
 
     def task(self, host, service):

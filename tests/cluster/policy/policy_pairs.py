@@ -136,7 +136,7 @@ class AllPairs:
             flags += ["-p", f"{port}:{target}/{protocol}"]
         self.lab.shoal("h1", "service", "create", "-d", "--name", owner.name, "--network", "pairs",
                        *CAPABLE, *flags, *IDLE)
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", owner.name)
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", owner.name)
 
     def start_container(self, owner, host):
         """`api` poses as a task of a_api, with an alias and a label. `tool` has a policy."""

@@ -25,7 +25,7 @@ class Task(Workload):
                   "busybox", "sleep", "3600")
         test.addCleanup(wait_until, lambda: not lab.shoal("h2", "ps", "-q", "-f", f"name={name}")
                         .stdout, f"{name} is gone")
-        test.addCleanup(lab.shoal, "h1", "service", "rm", name)
+        test.addCleanup(lab.shoal, "h1", "service", "rm", "-d", name)
         container = wait_until(lambda: lab.shoal("h2", "ps", "-q", "-f", f"name={name}").stdout,
                                f"{name} runs", lab.COMMAND_SECONDS)
         shown = lab.json("h2", "inspect", container.strip())[0]

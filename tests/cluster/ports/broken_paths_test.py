@@ -136,7 +136,7 @@ class BrokenPaths(ShopTest):
         self.lab.shoal("h1", "service", "create", "-d", "--name", "front", "--entrypoint", "sh",
                        "--stop-grace-period", "0s", "-p", "8080:80", "--constraint",
                        "node.hostname==h1", "-l", f"shoal.floating={address}", "shop", "-c", WHO)
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "front")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "front")
         wait_until(lambda: self.running("front"), "the task runs")
         # The task's node takes no address from now on, so every holder needs the overlay.
         self.lab.shoal("h1", "node", "update", "--availability", "pause", "h1")

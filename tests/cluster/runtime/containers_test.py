@@ -391,7 +391,7 @@ class Containers(ContainerdTest):
         self.addCleanup(wait_until, lambda: not self.lab.shoal("h1", "ps", "-aq").stdout, "all go")
         self.lab.shoal("h1", "service", "create", "--name", "app", "--update-monitor", "1s",
                        "--init", "--constraint", "node.hostname==h1", push("one"), "sleep", "1000")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "app")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "app")
         push("two")
         self.assertEqual(release(), "one")
         self.lab.shoal("h1", "service", "update", "--force", "app")

@@ -19,7 +19,7 @@ class Hangs(OneHostTest):
     def service(self, name, *flags):
         self.shoal("service", "create", "-d", "--no-resolve-image", "--name", name,
                    "--stop-grace-period", "0s", *flags, "box", *SLEEP)
-        self.addCleanup(self.shoal, "service", "rm", name)
+        self.addCleanup(self.shoal, "service", "rm", "-d", name)
 
     def tasks(self, name, word):
         """Returns the IDs of the service's tasks whose state or error contains `word`."""

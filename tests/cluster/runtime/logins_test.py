@@ -59,7 +59,7 @@ class Logins(ContainerdTest):
         return self.registry.push(f"docker-archive:{archive}", name)
 
     def create(self, name, image, *flags, host="h3"):
-        self.addCleanup(self.shoal, "service", "rm", name)
+        self.addCleanup(self.shoal, "service", "rm", "-d", name)
         return self.shoal("service", "create", "-q", "--name", name, "--stop-signal", "KILL",
                           "--update-monitor", "200ms", "--rollback-monitor", "200ms",
                           "--constraint", f"node.hostname=={host}", *flags, image, "sleep", "1000")

@@ -25,7 +25,7 @@ class Shortages(ContainerdTest):
         self.lab.shoal("h1", "service", "create", "-d", "--no-resolve-image", "--name", name,
                        "--constraint", "node.hostname==h2", "--stop-grace-period", "0s",
                        *flags.split(), "box", "sleep", "1000")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", name)
 
     def running(self, name: str) -> list[str]:
         rows = self.lab.shoal("h1", "service", "ps", name, "--format",

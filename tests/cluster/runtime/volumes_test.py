@@ -55,7 +55,7 @@ class Volumes(ContainerdTest):
                    "0s", "--ulimit", "nofile=64:128", "--init", "--mount",
                    "type=volume,source=db-{{.Task.Slot}},target=/data", "box", "sh", "-c",
                    "echo $(hostname) > /data/who; ulimit -n; exec sleep 1000")
-        self.addCleanup(self.shoal, "service", "rm", "db", check=False)
+        self.addCleanup(self.shoal, "service", "rm", "-d", "db", check=False)
         volumes = json.loads(self.shoal("volume", "inspect", "db-1", "db-2").stdout)
         self.assertEqual([volume["Name"] for volume in volumes], ["db-1", "db-2"])
         wait_until(lambda: self.shoal("service", "logs", "--raw", "db").stdout == "64\n64\n",

@@ -104,7 +104,7 @@ class Demotion(ContainerdTest):
         self.lab.shoal("h1", "service", "create", "--name", "talk", "--stop-grace-period", "0s",
                        "--constraint", "node.hostname==h1", "box",
                        "sh", "-c", "while true; do echo line; sleep 0.1; done")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "talk")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "talk")
         for name in ("root.crt", "node.crt", "node.key"):
             shutil.copy(Path(self.lab.env("h3")["STATE_DIR"]) / name, self.files)
         leader = self.leader_that_stays()

@@ -27,7 +27,7 @@ class Spoofing(SpoofingTest):
         sender, near, _ = self.trio()
         self.lab.shoal("h1", "service", "create", "-d", "--name", "shop", "--replicas", "0",
                        "--no-resolve-image", "--network", "lan", "unused")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "shop")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "shop")
         service = self.lab.json("h1", "service", "inspect", "shop")[0]
         vip = service["Endpoint"]["VirtualIPs"][0]["Addr"].split("/")[0]
         wait_until(lambda: not self.passes(sender, near, vip), "the VIP is protected")

@@ -51,7 +51,7 @@ class FilesApp:
     def create_app(self, name, *flags, monitor="300ms"):
         for kind, target in (("config", "site"), ("secret", "key")):
             self.shoal(kind, "create", name, self.write(target, f"{target}-1"))
-        self.addCleanup(self.shoal, "service", "rm", name, check=False)
+        self.addCleanup(self.shoal, "service", "rm", "-d", name, check=False)
         self.shoal("service", "create", "-d", "--no-resolve-image", "--name", name,
                    "--config", f"source={name},target=/site",
                    "--secret", f"source={name},target=key",

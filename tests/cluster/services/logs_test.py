@@ -29,7 +29,7 @@ class Logs(ContainerdTest):
     def service(self, name, *flags, command=QUIET):
         self.lab.shoal("h2", "service", "create", "--name", name, "--stop-grace-period", "0s",
                        *flags, "box", *command)
-        self.addCleanup(self.lab.shoal, "h2", "service", "rm", name, check=False)
+        self.addCleanup(self.lab.shoal, "h2", "service", "rm", "-d", name, check=False)
 
     def follow(self, host, *arguments):
         """Reads until it is ended; the file has what it printed."""

@@ -251,7 +251,7 @@ class Parity(ContainerdTest):
 
     def service(self, name, words, command=SLEEP):
         """Creates a service and returns the id of its container."""
-        self.addCleanup(self.shoal, "service", "rm", name, check=False)
+        self.addCleanup(self.shoal, "service", "rm", "-d", name, check=False)
         self.shoal("service", "create", "-d", "--name", name, *words, "box", *command)
         return wait_until(lambda: self.shoal("ps", "-q", "-f", f"name={name}.").stdout.strip(),
                           f"a task of {name} runs")
@@ -371,7 +371,7 @@ class Parity(ContainerdTest):
 
     def test_a_host_port_needs_a_network_that_is_not_internal(self):
         self.network("inner", "--internal")
-        self.addCleanup(self.shoal, "service", "rm", "shut", check=False)
+        self.addCleanup(self.shoal, "service", "rm", "-d", "shut", check=False)
         done = self.shoal("service", "create", "-d", "--name", "shut", "--network", "inner",
                           "-p", "target=80,mode=host", "box", check=False)
         self.assertIn("all networks of the service are internal", done.stderr)

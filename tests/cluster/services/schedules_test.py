@@ -17,7 +17,7 @@ class Schedules(DockerTest):
         return self.lab.shoal("h1", *arguments, check=check)
 
     def job(self, name, label, *arguments):
-        self.addCleanup(self.shoal, "service", "rm", name, check=False)
+        self.addCleanup(self.shoal, "service", "rm", "-d", name, check=False)
         return self.shoal("service", "create", "--name", name, "--no-resolve-image", "--mode",
                           "replicated-job", "-l", label, *arguments, check=False)
 

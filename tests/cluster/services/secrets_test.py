@@ -52,7 +52,7 @@ class Secrets(ContainerdTest):
     def service(self, *flags):
         self.lab.shoal("h1", "service", "create", "--name", "app", "--stop-grace-period", "0s",
                        "--update-monitor", "1s", *flags, "box", "sleep", "1000")
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "app", check=False)
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "app", check=False)
 
     def container(self, host):
         return wait_until(lambda: self.lab.shoal(host, "ps", "-q").stdout.split(), "it runs")[0]

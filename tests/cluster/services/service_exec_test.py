@@ -121,7 +121,7 @@ class Commands(ServiceExecTest):
             self.assertEqual(done.stdout, "33 /tmp a b\n")
 
     def test_a_global_service_takes_a_hostname(self):
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "agent")
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "agent")
         self.create("agent", "--mode", "global", tasks=self.HOSTS)
         for host in self.hosts:
             self.assertEqual(self.exec(f"agent.{host}", "hostname").stdout, host + "\n")

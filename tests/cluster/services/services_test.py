@@ -126,7 +126,7 @@ class Services(ShopTest):
                 self.lab.shoal("h1", "service", "create", "-d", "--name", name, *flags, image,
                                "frontend")
                 watch = Stopwatch()
-                self.addCleanup(self.lab.shoal, "h1", "service", "rm", name)
+                self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", name)
                 seen = []
 
                 def is_said(name=name, reason=reason, seen=seen):

@@ -24,7 +24,7 @@ class TaskAccess(TaskFeatures):
     """Compares the task of the service shop_app with a container."""
 
     def create_service(self, *flags, shoal=None, check=True):
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "shop_app", check=False)
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", "shop_app", check=False)
         return (shoal or self.lab.shoal)(
             "h1", "service", "create", "-d", "--no-resolve-image", "--name", "shop_app",
             "--label", "com.docker.stack.namespace=shop", "--stop-grace-period", "0s",

@@ -25,7 +25,7 @@ class OneWriter(DockerTest):
                    "--label", f"com.docker.stack.namespace={project}", "--restart-delay", "100ms",
                    "--constraint", f"node.hostname=={host}", "--stop-grace-period", grace,
                    "--mount", f"{mount},dst=/data", *SERVER)
-        self.addCleanup(self.lab.shoal, "h1", "service", "rm", f"{project}_db", check=False)
+        self.addCleanup(self.lab.shoal, "h1", "service", "rm", "-d", f"{project}_db", check=False)
 
     def status(self, project, pattern):
         words = ("service", "ps", "--no-trunc", "--format", "{{.CurrentState}} {{.Error}}")
@@ -86,7 +86,7 @@ class OneWriter(DockerTest):
         old.rename(new)
         container = self.compose("new", new)
         self.refused("service old_db", "start", container)
-        self.shoal("service", "rm", "old_db")
+        self.shoal("service", "rm", "-d", "old_db")
         self.deploy("new", f"type=bind,src={new}")
         self.status("new", r"waiting for (container old_db\.1|task)")
         self.refused("of a removed service", "start", container)
