@@ -34,7 +34,7 @@ set(suites control_socket demotion dns_upstreams
     firewall nat_rules vxlan_sources reachability cleanup clones cut_off daemon_down systemd
     readme lifecycle clocks ca_rotation ipv6 fulldisk autolock locked_files versions local config story predefined gwbridge names options plugins
     teardown data_plane encryption live_update injection containers health adoption volumes services ingress secrets logs service_exec tasks
-    limits standard_streams stalls
+    limits standard_streams stalls effects
     backend input messages many_ports port_ranges port_relay routing load_images pull_images logins runtime links scheduling mounts
     host_access mtu no_ipv6 newer_nft compose stacks updates deploy deployed
     bugreport diagnosis doctor doctor_host flows metrics paths ui unhealthy why
