@@ -104,6 +104,33 @@ class ImageVolume(PlainData):
         return [*super().queries(), f"{self.worker} GET /images/{self.IMAGE}/json"]
 
 
+class SoleSlot(ServicePart):
+    """The service has no replica, and its last sole replica was in slot 2."""
+    SINCE = (0, 7, 0)
+    NAME = "second-slot"
+
+    def _expect_starts(self, count):
+        wait_for(lambda: self.read("slots"), "2\n" * count, "the replica runs in slot 2")
+
+    def create(self):
+        # A scale-down gives up the slot whose task has failed.
+        self.create_service("-d --replicas 2 --restart-condition none -l shoal.stable=false "
+                            f"--network plain --constraint {ON_WORKER} "
+                            "-e SLOT={{.Task.Slot}} --mount source=slots,target=/www tiny:1 sh -c",
+                            "test $SLOT = 2 && echo $SLOT >>/www/slots && exec httpd -f -h /www")
+        self._expect_starts(1)
+        wait_until(lambda: "Failed" in self.shoal(self.manager, "service ps", self.NAME),
+                   "the task of slot 1 fails")
+        for flags in ("--replicas 1", "--label-rm shoal.stable", "--replicas 0", "--replicas 1"):
+            self.update(f"-q {flags}")
+        self._expect_starts(2)
+        self.update("-q --replicas 0")
+
+    def check_changes(self):
+        self.update("-d --replicas 1")
+        self._expect_starts(3)
+
+
 class MarkedCopies(ServicePart):
     """A service has moved to the worker, and has replaced the files that were there.
 

@@ -191,6 +191,30 @@ class SuppliedImage(ServicePart):
         wait_for(lambda: self.read("release"), "second", "the task has the manager's new image")
 
 
+class PinnedImageId(SuppliedImage):
+    """The service is pinned to the ID of a manager's image, whose tag has moved on since."""
+    SINCE = (0, 7, 0)
+    NAME, IMAGE = "by-id", "localhost/by-id:1"
+
+    def create(self):
+        self._import(b"first")
+        self.shoal(self.manager, f"service create -q --name {self.NAME} --restart-delay 100ms "
+                                 f"--update-monitor 100ms --network plain --constraint {ON_WORKER} "
+                                 f"{WITH_BUSYBOX} {self.IMAGE} httpd -f -h /")
+        self._import(b"second")
+
+    def queries(self):
+        return ServicePart.queries(self)
+
+    def check_changes(self):
+        """A new task gets the pinned image, even on the node whose tag names another."""
+        self.shoal(self.manager, f"service update -q --constraint-rm {ON_WORKER} "
+                                 f"--constraint-add {ON_MANAGER} {self.NAME}")
+        self.check_traffic()
+        self.shoal(self.manager, f"service update -d --force {self.NAME}")
+        wait_for(lambda: self.read("release"), "second", "a forced update renews the pin")
+
+
 class Schedule(ServicePart):
     """A yearly job that has run once on request. A fixture of an earlier year runs once more."""
     SINCE = (0, 4, 0)

@@ -14,6 +14,7 @@ import data_parts
 import deploy_parts
 import docker_parts
 import lease_parts
+import name_parts
 import network_parts
 import service_parts
 from part import ECHO_PORT, HTTPD, WITH_BUSYBOX, wait_for, write_image
@@ -33,7 +34,8 @@ PARTS = (cluster_parts.RotatedCa, cluster_parts.ClusterSettings, cluster_parts.P
          network_parts.ClearOverlay, network_parts.EncryptedOverlay, data_parts.NamedVolume,
          data_parts.WritableBind, data_parts.ImageVolume, data_parts.MovedDatabase,
          data_parts.ReturnedProject, data_parts.MarkedCopies, data_parts.ReportedCopy,
-         network_parts.UpdatedOverlay, network_parts.ExposedNetwork)
+         network_parts.UpdatedOverlay, network_parts.ExposedNetwork, deploy_parts.PinnedImageId,
+         data_parts.SoleSlot, name_parts.ReservedName, name_parts.ComposeContainer)
 NO_PARTS = (0, 1, 0)  # With this version, a scenario has only its namespaces.
 SECRET, CONFIG, VOLUME_FILE = "open sesame\n", "colour = teal\n", "kept\n"
 SERVICE_PORT, CONTAINER_PORT, BRIDGE_PORT, OVERLAY_PORT = 8080, 8081, 8082, 8083
