@@ -275,8 +275,8 @@ class Daemon::Steps final : public membership::WorkerSteps, public membership::D
       if (!manager_steps.is_open()) {
         return {member.locked() && disk_steps_->has(membership::File::kSuccessor)};
       }
-      const std::optional<uint64_t> generation = manager_steps.current()->generation();
-      return {generation.has_value(), generation};
+      ManagerDaemon& own = *manager_steps.current();
+      return {own.generation().has_value(), own.generation(), own.succession().is_paused()};
     };
     return out;
   }

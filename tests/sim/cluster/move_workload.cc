@@ -170,7 +170,6 @@ void MoveWorkload::wind_up() {
     return;
   }
   for (const std::string& service : rows.services) {
-    // Any update would also start a service that a move has left stopped.
     const ManagerDaemon* const leader = cluster.leader();
     const auto* const stored = leader != nullptr ? leader->store().service_named(service) : nullptr;
     if (stored == nullptr || stored->spec.replicas != 0) continue;

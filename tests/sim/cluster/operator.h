@@ -60,7 +60,7 @@ class Operator {
   Outcome create(const manager::ServiceSpec& spec);
   Outcome update(const std::string& service, const std::string& what, const Edit& edit);
   Outcome scale(const std::string& service, uint32_t replicas);
-  // The next update starts the service again.
+  // A new scale or a forced update starts the service again.
   Outcome stop(const std::string& service);
   // Runs `shoal service use-copy` for the first slot.
   Outcome use_copy(const std::string& service, HostIndex host);
