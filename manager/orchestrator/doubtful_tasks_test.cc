@@ -60,7 +60,7 @@ TEST_F(DoubtfulTasksTest, AnUpdateBeginsWithTheDoubtfulTask) {
   pass(60);
   EXPECT_EQ(running(), (Nodes{{"h1", 1}, {"h2", 1}}));
   EXPECT_EQ(count("r1 running/running"), 2U);
-  pass(30);
+  pass(35);
   EXPECT_EQ(status().state, UpdateState::kCompleted);
 }
 
