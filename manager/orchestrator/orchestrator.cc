@@ -45,22 +45,6 @@ UpdateService rollback_of(const Service& service, const TaskId& failed) {
   return back;
 }
 
-// Returns the slot of a sole replica with data, or 0. A scale-down must have chosen that slot.
-uint32_t settled_sole_slot(const Service& service, const Decision& decision) {
-  const bool has_data = decision.homes.waits() || decision.homes.has_volumes();
-  if (service.spec.mode != ServiceMode::kReplicated || service.spec.replicas != 1 || !has_data ||
-      decision.plan.interim || decision.around.parked.replicas != 0) {
-    return 0;
-  }
-  uint32_t slot = 0;
-  for (const Task* task : decision.tasks) {
-    if (task->desired == TaskState::kRemove) continue;
-    if (slot != 0 && slot != task->slot) return 0;
-    slot = task->slot;
-  }
-  return slot;
-}
-
 }  // namespace
 
 void Orchestrator::become_leader() {

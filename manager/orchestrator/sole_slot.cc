@@ -3,6 +3,7 @@
 #include <algorithm>
 #include <utility>
 
+#include "manager/orchestrator/decision.h"
 #include "model/project_data.h"
 
 namespace shoal::manager {
@@ -17,6 +18,21 @@ uint32_t find_sole_slot(const Store& store, const ServiceSpec& spec) {
     if (record->sole) return record->slot;
   }
   return 0;
+}
+
+uint32_t settled_sole_slot(const Service& service, const Decision& decision) {
+  const bool has_data = decision.homes.waits() || decision.homes.has_volumes();
+  if (service.spec.mode != ServiceMode::kReplicated || service.spec.replicas != 1 || !has_data ||
+      decision.plan.interim || decision.around.parked.replicas != 0) {
+    return 0;
+  }
+  uint32_t slot = 0;
+  for (const Task* task : decision.tasks) {
+    if (task->desired == TaskState::kRemove) continue;
+    if (slot != 0 && slot != task->slot) return 0;
+    slot = task->slot;
+  }
+  return slot;
 }
 
 void mark_sole_slot(const Store& store, const std::string& service, uint32_t slot,
