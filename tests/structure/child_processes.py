@@ -18,6 +18,7 @@ EXEMPT = {
     "containers/logs/log_main.cc": "the parent exits, and the child takes its place",
 }
 FORKS = {
+    "cli/client/system/supervised_process.cc": "the child ends the programs of a killed command",
     "vxlan/filter/foreign_check.cc": "a crash in a library that parses rules must spare the daemon",
     "containers/logs/log_forwarder.cc": "the child shares counters in memory with shoal-log",
 }
