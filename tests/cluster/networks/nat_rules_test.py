@@ -50,6 +50,12 @@ def fetch(address, port):
     return "socat", "-u", "-T0.5", f"TCP:{address}:{port},connect-timeout=1", "-"
 
 
+def request(address, port):
+    """Prints the reply. A handshake proves nothing: the socket that holds a port completes it."""
+    return "sh", "-c", (r"printf 'GET / HTTP/1.0\r\n\r\n' | "
+                        f"socat -t5 - TCP:{address}:{port},connect-timeout=1")
+
+
 class NatRules(ContainerdTest):
     """h1 has the rules. h2 runs a service's task, and stands for the outside."""
     CLEAR = True
@@ -89,11 +95,10 @@ class NatRules(ContainerdTest):
                 for address in (self.far, f"[{self.far6}]") for port in PORTS]
 
     def inbound(self):
-        """Returns whether h1's own server has the service's port, and whether the other is open."""
+        """Returns whether h1's own server has the service's port, and whether `near` answers."""
         answer = self.lab.on("h2", *fetch(self.own, 8080), check=False).stdout.strip()
-        opened = self.lab.on("h2", "socat", "-u", "/dev/null",
-                             f"TCP:{self.own}:8081,connect-timeout=1", check=False)
-        return answer == self.far, opened.returncode == 0
+        echo = self.lab.on("h2", *request(self.own, 8081), check=False).stdout
+        return answer == self.far, echo != ""
 
     def check_rules(self, add, remove):
         wanted = [self.own, self.second, self.near.ip4(), self.own,
@@ -105,7 +110,9 @@ class NatRules(ContainerdTest):
         self.assertEqual(self.sources(), wanted)
         self.assertEqual(self.inbound(), (True, False))
         for port in (8080, 8081):
-            wait_until(lambda: self.near.probe(self.own, port) == "open", f"{port} answers")
+            command = request(self.own, port)
+            wait_until(lambda: "HTTP/" in self.near.run(*command, check=False).stdout,
+                       f"{port} answers")
 
         tables = [line for line in self.shell("nft list tables").splitlines() if "no-nat" in line]
         # An administrator may save the whole ruleset, and load it at the next boot.
