@@ -162,7 +162,8 @@ class FullPools(ClusterTest):
         self.lab.shoal("h1", "init", "--advertise-addr", self.lab.env("h1")["ADDRESS"])
         self.lab.shoal("h1", "network", "create", "-d", "overlay", "--attachable", "shop")
         web = Workload(self, "h1", "web")
-        refused = self.lab.shoal("h1", "attach", "shop", "--netns", web.netns, check=False)
+        refused = self.lab.shoal("h1", "attach", "shop", "--netns", web.netns, "--name", web.name,
+                                 check=False)
         self.assertIn("gwbridge-subnets", refused.stderr)
         self.lab.shoal("h1", "network", "rm", "last")
         self.assertIn("default-address-pools", self.lab.shoal(*create, check=False).stderr)
