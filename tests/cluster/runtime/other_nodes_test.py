@@ -196,7 +196,8 @@ class OtherNodes(DockerTest):
         for verb, count in (("network connect", "2"), ("network disconnect", "1")):
             on_h3(verb, "second", "box")
             self.assertEqual(fact("{{len .NetworkSettings.Networks}}"), count)
-        self.assertIn("box", on_h3("rm", "box", code=CONFLICT).stderr)
+        self.assertIn("cannot remove a running container " + fact("{{.Id}}")[:12],
+                      on_h3("rm", "box", code=CONFLICT).stderr)
         # The container ignores SIGTERM, so the answer to `stop` comes after that to its start.
         for verb, state in (("pause", "paused"), ("unpause", "running"), ("stop -t 3", "exited"),
                             ("start", "running"), ("restart -t 0", "running"), ("kill", "exited")):
