@@ -10,8 +10,24 @@ namespace {
 
 constexpr uint32_t kShownStopSeconds = 10;
 
+// Docker lists no network for a container that has left its last one. Shoal lists "none".
+Value networks_after_the_last(const containers::ContainerStatus& status) {
+  containers::InspectResponse isolated;
+  isolated.mutable_container()->mutable_spec()->set_network_mode("none");
+  Value none = *container_details(isolated).find("NetworkSettings")->find("Networks")->find("none");
+  if (!status.endpoints().empty()) {
+    const common::Endpoint& endpoint = status.endpoints(0);
+    none = reshaped(none, {{"NetworkID", endpoint.network_id()}, {"EndpointID", endpoint.id()}});
+  }
+  return Value::object({{"none", std::move(none)}});
+}
+
 // Docker writes null for the settings that are empty.
 Value released_networks(Value networks, const containers::Container& container) {
+  const auto& attachments = container.spec().networks();
+  if (attachments.size() == 1 && attachments[0].network() == "none") {
+    networks = networks_after_the_last(container.status());
+  }
   Value::Object& members = *networks.mutable_object();
   for (const containers::Attachment& network : container.spec().networks()) {
     // A task's container refers to its networks by ID.
