@@ -41,8 +41,13 @@ Result<images::ImageDetails> requested_image(Exchange& exchange, int platform_si
 
 Status handle_image_inspect(Exchange& exchange) {
   const images::ImageDetails image = SHOAL_TRY(requested_image(exchange, 49));
-  return exchange.respond(200,
-                          SHOAL_TRY(cli::image_inspect_document(image, exchange.api_version())));
+  int version = exchange.api_version();
+  // Compose 1 asks for the newest API version, but cannot recreate a container without
+  // ContainerConfig, which 1.45 dropped.
+  if (exchange.header("User-Agent").starts_with("docker-compose/1.")) {
+    version = std::min(version, 44);
+  }
+  return exchange.respond(200, SHOAL_TRY(cli::image_inspect_document(image, version)));
 }
 
 Status handle_image_history(Exchange& exchange) {
