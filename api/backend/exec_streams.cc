@@ -15,6 +15,8 @@ namespace {
 
 using ExecReply = Reply<agent::TaskExecResponse>;
 
+constexpr Duration kExecRenewalPause = std::chrono::milliseconds(250);
+
 Error exec_has_ended() { return not_found("the command has ended"); }
 
 void send_exec_step(rpc::Handler& cluster, const agent::TaskExec& exec,
@@ -109,14 +111,23 @@ class StreamedExec : public std::enable_shared_from_this<StreamedExec> {
   }
 
   // The node holds each Read for a few seconds. A manager that may no longer run commands, or has
-  // lost the leader, learns of it here.
-  void renew() {
+  // lost the leader, learns of it here. A forwarded connection waits out an election, for as long
+  // as its lease lasts.
+  void renew(rpc::Deadline renewed = rpc::Deadline::clock::now()) {
     if (ended_) return;
     agent::TaskExecRequest request;
     request.mutable_read();
-    const auto answered = [self = shared_from_this()](const Result<agent::TaskExecResponse>& got,
-                                                      const std::string&) {
+    const auto answered = [self = shared_from_this(), renewed](
+                              const Result<agent::TaskExecResponse>& got, const std::string&) {
       if (got) return self->renew();
+      const ErrorClass code = got.error().code;
+      const bool may_pass =
+          code == ErrorClass::kUnavailable || code == ErrorClass::kDeadlineExceeded;
+      if (may_pass && self->exec_.port() != 0 &&
+          rpc::Deadline::clock::now() < renewed + manager::kTaskExecLease &&
+          self->threads_.after(kExecRenewalPause, [self, renewed] { self->renew(renewed); })) {
+        return;
+      }
       // With that reason, the client would blame this daemon and its own timeout.
       if (got.error().reason != ErrorReason::kCallTimedOut) return self->fail(got.error());
       self->fail(deadline_exceeded("the node or the leader did not answer in time"));

@@ -1,5 +1,6 @@
 #!/usr/bin/env python3
 """`shoal port-forward` from a follower to a node behind NAT, with PostgreSQL and plain sockets."""
+import os
 import re
 import select
 import signal
@@ -36,6 +37,18 @@ try:
     print(peers[0].recv(1))
 except ConnectionResetError:
     print("reset")
+"""
+# It uses its connection before and after it gets SIGUSR1.
+PAUSING_CLIENT = """
+import os, signal, socket, sys
+signal.pthread_sigmask(signal.SIG_BLOCK, [signal.SIGUSR1])
+peer = socket.create_connection(("127.0.0.1", int(sys.argv[1])), 40)
+peer.send(b"x")
+peer.recv(1)
+print(os.getpid(), flush=True)
+signal.sigwait([signal.SIGUSR1])
+peer.send(b"y")
+print(peer.recv(1).decode())
 """
 ECHO_SERVER = """
 import socket, threading
@@ -116,6 +129,15 @@ class PortForward(SitesTest):
         self.forwarder.send_signal(signal.SIGINT)
         self.assertEqual((self.forwarder.communicate(timeout=30)[1], self.forwarder.returncode),
                          ("", 0))
+
+    def test_a_connection_survives_an_election(self):
+        client = self.start(sys.executable, "-c", PAUSING_CLIENT, self.forward("echo", 7))
+        pid = int(client.stdout.readline())
+        self.lab("kill", "--daemon-only", "h1")
+        self.lab("start", "h1")
+        self.lab.shoal("h2", "service", "ls")
+        os.kill(pid, signal.SIGUSR1)
+        self.assertEqual(client.communicate(timeout=50), ("y\n", ""))
 
     def test_loopback_serves_only_the_caller_and_root(self):
         def answer(*arguments):
