@@ -125,7 +125,11 @@ class Strangers(ClusterTest):
                     self.assertNotIn(status, ("UNAUTHENTICATED", "PERMISSION_DENIED"))
                 else:
                     self.assertEqual(status, wanted)
-        self.assertEqual(self.lab.shoal("h1", "node", "ls").stdout, members)
+        # One call has reported that the worker leaves, which lasts until its next session.
+        self.assertEqual(self.nodes_not_down(), ["h1"])
+        self.lab("restart", "h2")
+        wait_until(lambda: self.lab.shoal("h1", "node", "ls").stdout == members,
+                   "the members are as before")
 
     def test_a_worker_may_not_detach_what_is_another_nodes(self):
         self.network("shop")
