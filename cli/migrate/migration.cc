@@ -30,7 +30,8 @@ Status wait_for_starting_tasks(Engine& engine, const Situation& situation, const
                                bool in_shoal) {
   const auto deadline = std::chrono::steady_clock::now() + std::chrono::seconds(kStopSeconds);
   const auto starts = [&](const Value& task) {
-    return text_at(task, "ServiceID") == service.id && may_still_start(task, situation, in_shoal);
+    return (!in_shoal || text_at(task, "ServiceID") == service.id) &&
+           may_still_start(task, situation, in_shoal);
   };
   while (true) {
     // Shoal's service has been removed, and so a filter cannot name it.
