@@ -5,9 +5,11 @@
 #include <cstdlib>
 #include <fstream>
 #include <iostream>
+#include <map>
 #include <set>
 #include <stdexcept>
 #include <string>
+#include <string_view>
 #include <utility>
 #include <vector>
 
@@ -24,6 +26,7 @@ namespace shoal::cluster_sim {
 namespace {
 
 constexpr size_t kDefaultHosts = 40;
+constexpr std::string_view kSplitScenario = "former-manager-meets-a-restore";
 
 struct Options {
   uint64_t seed = 1;
@@ -124,6 +127,17 @@ void print_failures(const Options& options, uint64_t seed, std::vector<Violation
   }
 }
 
+// Few random runs split a cluster, so a scenario adds that step to the coverage. Its other steps do
+// not count, because the random runs must reach them.
+std::map<std::string, uint64_t> with_scripted_split(std::map<std::string, uint64_t> seen) {
+  const auto scenario = std::ranges::find(scenarios(), kSplitScenario, &Scenario::name);
+  if (scenario == scenarios().end()) throw std::logic_error("the scenario of a split is missing");
+  const Report report = run_seed({}, scenario->first_seed, &*scenario).report;
+  const auto step = report.seen.find(info_of(Action::kSettleSplit).name);
+  if (step != report.seen.end() && report.violations.empty()) seen[step->first] += step->second;
+  return seen;
+}
+
 // Returns whether the runs met every action, and every situation that a rule is about.
 bool check_coverage(const std::map<std::string, uint64_t>& seen) {
   std::vector<std::string> needed(Checker::kSituations.begin(), Checker::kSituations.end());
@@ -147,7 +161,7 @@ bool run_seeds(const Options& options, const Scenario* scenario) {
     tally.add(seed, result.report);
     if (tally.has_found(options.find)) break;
   }
-  const bool covered = !options.coverage || check_coverage(tally.seen());
+  const bool covered = !options.coverage || check_coverage(with_scripted_split(tally.seen()));
   std::cout << tally.summary();
   return tally.passed() && covered;
 }
