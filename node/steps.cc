@@ -206,13 +206,14 @@ class RealWorker final : public membership::WorkerSteps {
     worker::remove_tasks(*context_.containers);
   }
   void detach() override {
-    const Status status = await_leave_step([this](auto done) { part().assembly().leave(done); });
+    const Status status =
+        await_leave_step([this](auto done) { part().assembly().leave(std::move(done)); });
     if (status) return;
     log::warn("node", "cannot detach the endpoints; removing the remaining kernel state error={}",
               status.error().message);
   }
   Status report_leave() override {
-    return await_leave_step([this](auto done) { client().report_leave(done); });
+    return await_leave_step([this](auto done) { client().report_leave(std::move(done)); });
   }
   void relocate(const Identity& identity) override {
     const Underlay underlay = underlay_of(identity, context_.host_watch->network(identity));

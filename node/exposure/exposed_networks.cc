@@ -231,7 +231,7 @@ Result<resources::ExposedNetwork> ExposedNetworks::add(
 Status ExposedNetworks::remove(Exposures::iterator found) {
   auto& [domain, exposure] = *found;
   exposure.ended = true;
-  const Status disconnected = disconnect(domain, exposure);
+  Status disconnected = disconnect(domain, exposure);
   gateways_.close(gateway_of(exposure));
   const std::string path = exposure_file(paths_, domain);
   SHOAL_TRY(remove_file(path));
@@ -316,7 +316,7 @@ Status ExposedNetworks::review(const std::string& domain, Exposure& exposure,
   if (step != ExposureStep::kConnect) {
     SHOAL_TRY(attach(exposure, gateway.endpoint.network_id.str(), asked));
   }
-  const Status connected = connect(domain, exposure, asked.has_value());
+  Status connected = connect(domain, exposure, asked.has_value());
   SHOAL_TRY(save(domain, exposure));
   return connected;
 }

@@ -63,7 +63,7 @@ Result<NodeAnswer> NodeAnswer::call(const Client& client, const char* method,
 }
 
 Error NodeAnswer::interrupted(const Error& cause) const {
-  const Error error = cause.wrap(format("the answer of node {} was interrupted", node_));
+  Error error = cause.wrap(format("the answer of node {} was interrupted", node_));
   if (exec_.query() != agent::CONTAINER_QUERY_CALL) return error;
   // A command must not take the loss of the exec for that of its container.
   return {error.code == ErrorClass::kNotFound ? ErrorClass::kUnavailable : error.code,

@@ -86,9 +86,8 @@ std::string first_different_file(const std::string& path, const std::vector<std:
   size_t bytes_read = 0;
   for (const std::string& entry : entries) {
     const std::string rest = entry.substr(std::min(entry.size(), kEntryDigestLength));
-    if (digest_for_comparison(path + rest, rest.empty(), bytes_read) + rest != entry) {
-      return path + rest;
-    }
+    std::string file = path + rest;
+    if (digest_for_comparison(file, rest.empty(), bytes_read) + rest != entry) return file;
     known.insert(rest);
   }
   std::string unknown;
