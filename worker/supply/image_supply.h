@@ -26,7 +26,7 @@ struct SupplyPorts {
   struct Role {
     bool in_cluster = false;
     bool is_manager = false;
-    std::string raft_dir;  // empty on a worker
+    std::string raft_dir;      // empty on a worker
     bool may_pin_ids = false;  // This is a manager, and all nodes know TaskSpec::image_id.
   };
   using Needed = Result<std::shared_ptr<const manager::NeededImages>>;
