@@ -72,8 +72,8 @@ class LogReader {
   std::shared_ptr<gzFile_s> compressed_;  // reads `file_` if that is compressed
   uint64_t inode_ = 0;
   std::string first_line_;  // of a plain `file_`; its time tells it from any later one
-  bool drained_ = false;  // read once more after it was put aside
-  std::string buffer_;    // what was read and not told yet
+  bool drained_ = false;    // read once more after it was put aside
+  std::string buffer_;      // what was read and not told yet
 };
 
 }  // namespace shoal::worker
