@@ -158,7 +158,8 @@ struct GrowthEvent {
   uint64_t missed_messages = 0;  // The small cluster may lack so many by chance.
 };
 
-// Only some peers measure the loss on their path to a daemon that has just started.
+// Only some peers measure the loss on their path to a daemon that has just started. That lasts
+// into the next event, the stall.
 constexpr uint64_t kLossMeasurement = 90;
 
 constexpr auto kEvents = std::to_array<GrowthEvent>({
@@ -171,7 +172,7 @@ constexpr auto kEvents = std::to_array<GrowthEvent>({
     {"first published port", &GrowingCluster::publish_port, 5s, "NNN", "---"},
     {"task with a port", &GrowingCluster::replace_task, 2s, "NN+", "---"},
     {"daemon restart", &GrowingCluster::restart_daemon, 4s, "NN-", "-N-", kLossMeasurement},
-    {"stalled daemon", &GrowingCluster::stall_daemon, 6s, "N+-", "---"},
+    {"stalled daemon", &GrowingCluster::stall_daemon, 6s, "N+-", "---", kLossMeasurement},
     {"node death", &GrowingCluster::lose_node, 16s, "N--", "---"},
     {"node return", &GrowingCluster::return_node, 5s, "NN-", "-N-", kLossMeasurement},
     {"join", &GrowingCluster::join, 4s, "NNN", "NN-"},
