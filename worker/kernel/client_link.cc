@@ -40,7 +40,7 @@ std::vector<Ip> client_addresses(std::span<const Prefix> subnets) {
   return out;
 }
 
-Status unless_present(Status added) {
+Status unless_present(const Status& added) {
   return !added && added.error().code == ErrorClass::kAlreadyExists ? ok_status() : added;
 }
 
