@@ -125,7 +125,7 @@ class Strangers(ClusterTest):
                     self.assertNotIn(status, ("UNAUTHENTICATED", "PERMISSION_DENIED"))
                 else:
                     self.assertEqual(status, wanted)
-        # One call has reported that the worker leaves, which lasts until its next session.
+        # One call has reported that the worker leaves, which lasts until it registers again.
         self.assertEqual(self.nodes_not_down(), ["h1"])
         self.lab("restart", "h2")
         wait_until(lambda: self.lab.shoal("h1", "node", "ls").stdout == members,
