@@ -15,6 +15,6 @@ shoal_executable(shoal-cni SOURCES main.cc DEPS cni_plugin base_process)
 # Runtimes copy plugins to other directories and hosts, so this one needs no library.
 if(NOT SHOAL_SANITIZE)
   shoal_link_statically(shoal-cni)
-  target_link_options(shoal-cni PRIVATE -Wl,--gc-sections)
+  target_link_options(shoal-cni PRIVATE -Wl,--gc-sections -Wl,--icf=all)
 endif()
 shoal_test(cni_test FOLDERS . DEPS cni_plugin)
