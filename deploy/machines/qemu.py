@@ -19,7 +19,7 @@ ACCELERATORS = {
     "tcg": ["-accel", "tcg,tb-size=256", "-cpu", ",+".join(("qemu64", *X86_64_V2, *X86_64_V3))],
     "kvm": ["-accel", "kvm", "-cpu", "host"]}
 # norandmaps: QEMU finds what it has translated by its address, so that a program which lies
-# elsewhere at each start would be translated anew each time.
+# elsewhere at each start would be translated again each time.
 KERNEL_ARGUMENTS = "console=ttyS0 quiet panic=-1 mitigations=off cryptomgr.notests norandmaps"
 KVM = Path("/dev/kvm")
 PROBE_SECONDS = 20  # for a kernel to say a word; without emulation it takes one

@@ -88,7 +88,7 @@ class Liveness {
   // past.
   void session_opened(const NodeId& node, Instant now);
   void session_closed(const NodeId& node);
-  // The node has left the cluster. It is down whoever still hears it, until it opens a session.
+  // The node has left the cluster. It is down, even if peers hear it, until it opens a session.
   void left(const NodeId& node);
   void message_received(const NodeId& node, Instant when);
   // The node's session was sent a message that it must answer.
